@@ -1,7 +1,7 @@
 //! AlterShareGroupOffsets: sets the start offsets of a share group without members, and forgets its delivery counts (KIP-932).
 
 use super::questions::{Answers, Questions, only};
-use super::share_offsets::{change, told};
+use super::share_offsets::{change, group_outcome, outcome};
 use super::{TopicKey, View};
 use crate::coordinator::group::{ProgressAction, ProgressByLog};
 use crate::protocol::messages::alter_share_group_offsets::{Request, Response, response};
@@ -19,15 +19,15 @@ pub(crate) fn questions(view: &View<'_>, request: &Request) -> Questions {
 /// Answers the client.
 pub(crate) fn respond(view: &View<'_>, request: &Request, answers: Answers) -> Response {
     let altered: Result<ProgressByLog, _> = only(answers);
-    let (error_code, error_message) = told(altered.as_ref().err().copied());
+    let (error_code, error_message) = group_outcome(&request.group_id, altered.as_ref().err().copied());
     let Ok(altered) = altered else { return Response { error_code, error_message, ..Response::default() } };
     let responses = request.topics.iter().map(|asked| {
         let topic = view.topic(TopicKey::Name(&asked.topic_name));
-        let failure = told(topic.err().or(Some(ErrorCode::UnknownTopicOrPartition)));
+        let failure = outcome(topic.err().or(Some(ErrorCode::UnknownTopicOrPartition)));
         let partitions = asked.partitions.iter().map(|one| {
             let found = topic.ok().and_then(|topic| topic.partition(one.partition_index));
             let is_altered = found.is_some_and(|partition| altered.contains_key(&partition.log_id));
-            let (error_code, error_message) = if is_altered { told(None) } else { failure.clone() };
+            let (error_code, error_message) = if is_altered { outcome(None) } else { failure.clone() };
             response::Partitions { partition_index: one.partition_index, error_code, error_message }
         });
         let topic_id = topic.map_or(Uuid::ZERO, |topic| topic.id.into());

@@ -4,7 +4,7 @@
 //! after the coordinator has answered.
 
 use super::questions::{Answers, Questions, expect, for_each, refuse_repeated, to_group, with_answers};
-use super::share_offsets::{question, told};
+use super::share_offsets::{outcome, question};
 use super::{TopicKey, View};
 use crate::coordinator::group::{ProgressAction, ProgressByLog};
 use crate::ids::LogId;
@@ -76,14 +76,14 @@ impl OffsetsReport {
         states: &ProgressByLog,
     ) -> response::Topics {
         let topic = view.topic(TopicKey::Name(&asked.topic_name));
-        let (error_code, error_message) = told(topic.err().filter(|error| *error == ErrorCode::TopicAuthorizationFailed));
+        let (error_code, error_message) = outcome(topic.err().filter(|error| *error == ErrorCode::TopicAuthorizationFailed));
         let unknown = response::Partitions { start_offset: -1, error_code, error_message, ..Default::default() };
         let (mut partitions, mut seen) = (Vec::new(), crate::sorted::SortedSet::new());
         for partition_index in asked.partitions.into_iter().filter(|number| seen.insert(*number)) {
             let mut entry = response::Partitions { partition_index, ..unknown.clone() };
             let stored = topic.ok().and_then(|topic| states.get_key_value(&topic.partition(partition_index)?.log_id));
             if let Some((log_id, progress)) = stored.filter(|(_, progress)| progress.end >= 0) {
-                (entry.start_offset, entry.leader_epoch) = (progress.start(), progress.leader_epoch);
+                (entry.start_offset, entry.leader_epoch) = (progress.start(), progress.leader_epoch.max(0));
                 let locked = progress.count(|standing| standing == Standing::Locked);
                 entry.error_message = Some(format!("locked={locked} dead={}", progress.dead).into());
                 let place = [self.response.groups.len(), position, partitions.len()];

@@ -20,6 +20,9 @@ macro_rules! with {
     }};
 }
 
+#[path = "gate_share_tests.rs"]
+mod shares;
+
 fn rig_with(security: SecuritySettings) -> Rig {
     let settings = [
         ("authorizer.class.name", "StandardAuthorizer"),
@@ -290,7 +293,8 @@ fn each_api_needs_exactly_the_acls_that_kafka_names() {
     use ApiKey::*;
     let mut rig = rig();
     let id = rig.view().cluster.topic("t").expect("created").id.into();
-    let rows: Vec<Row> = [rows_of_records(id), rows_of_coordinators(id), rows_of_admins(id)].into_iter().flatten().collect();
+    let rows: Vec<Row> =
+        [rows_of_records(id), rows_of_coordinators(id), shares::rows(id), rows_of_admins(id)].into_iter().flatten().collect();
     let open = [ApiVersions, SaslHandshake, SaslAuthenticate, GetTelemetrySubscriptions, PushTelemetry, DescribeCluster];
     let tested_below = [ListGroups, ListTransactions, DescribeDelegationToken, RenewDelegationToken, ExpireDelegationToken];
     for api in SERVED.iter().map(|served| served.key).filter(|api| !open.contains(api) && !tested_below.contains(api)) {

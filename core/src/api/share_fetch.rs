@@ -2,7 +2,7 @@
 //! and writes the response. `broker::sharing` does the work.
 
 use super::View;
-use super::share_job::{INVALID, Named, ShareJob, ShareRequest, member, name, told};
+use super::share_job::{INVALID, Named, ShareJob, ShareRequest, error_fields, member, name};
 use crate::ids::TopicPartition;
 use crate::protocol::messages::share_fetch::{Request, Response, response};
 use crate::share::Fault;
@@ -47,12 +47,12 @@ pub(crate) fn read(view: &View<'_>, request: Request) -> Result<ShareRequest, Fa
 
 /// Answers the client.
 pub(crate) fn respond(view: &View<'_>, outcome: Result<ShareJob, Fault>) -> Response {
-    let (error_code, error_message) = told(outcome.as_ref().err().copied());
+    let (error_code, error_message) = error_fields(outcome.as_ref().err().copied());
     let job = outcome.unwrap_or_default();
     let acquisition_lock_timeout_ms = job.lock_ms.try_into().unwrap_or(i32::MAX);
     let (topics, leaders) = job.entries(view, |partition_index, (leader_id, leader_epoch), part| {
-        let (error_code, error_message) = told(part.error);
-        let (acknowledge_error_code, acknowledge_error_message) = told(part.acknowledged.and_then(Result::err));
+        let (error_code, error_message) = error_fields(part.error);
+        let (acknowledge_error_code, acknowledge_error_message) = error_fields(part.acknowledged.and_then(Result::err));
         let acquired = part.delivery.ranges.into_iter().map(|(first_offset, (end, count))| response::AcquiredRecords {
             first_offset,
             last_offset: end - 1,

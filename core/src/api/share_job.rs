@@ -88,7 +88,7 @@ pub(super) fn name(
 }
 
 /// The code and the message of an outcome.
-pub(super) fn told(fault: Option<Fault>) -> (i16, Option<Text>) {
+pub(super) fn error_fields(fault: Option<Fault>) -> (i16, Option<Text>) {
     fault.map_or((0, None), |(error, message)| (error.code(), (!message.is_empty()).then(|| message.into())))
 }
 

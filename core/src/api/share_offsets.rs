@@ -18,13 +18,12 @@ pub(super) fn change(view: &View<'_>, group: &Text, action: ProgressAction) -> (
 }
 
 /// The code and the message of an outcome.
-pub(super) fn told(error: Option<ErrorCode>) -> (i16, Option<Text>) {
+pub(super) fn outcome(error: Option<ErrorCode>) -> (i16, Option<Text>) {
     let Some(error) = error else { return (0, None) };
     let messages = [
-        (ErrorCode::GroupIdNotFound, "There is no share group with this id."),
-        (ErrorCode::NonEmptyGroup, "The group has members. Stop them first."),
+        (ErrorCode::NonEmptyGroup, "The group is not empty."),
         (ErrorCode::InvalidGroupId, "The group id is empty."),
-        (ErrorCode::UnknownTopicOrPartition, "There is no such topic or partition."),
+        (ErrorCode::UnknownTopicOrPartition, "This server does not host this topic-partition."),
     ];
     let other = if error == ErrorCode::UnsupportedVersion { not_finalized } else { super::gate::denied };
     let message = messages
@@ -32,4 +31,10 @@ pub(super) fn told(error: Option<ErrorCode>) -> (i16, Option<Text>) {
         .find(|(code, _)| *code == error)
         .map_or_else(|| other(error).message.into(), |(_, text)| Text::from(*text));
     (error.code(), Some(message).filter(|message| !message.is_empty()))
+}
+
+/// The same for a request as a whole.
+pub(super) fn group_outcome(group: &str, error: Option<ErrorCode>) -> (i16, Option<Text>) {
+    let (code, message) = outcome(error);
+    (code, if error == Some(ErrorCode::GroupIdNotFound) { Some(format!("Group {group} not found.").into()) } else { message })
 }

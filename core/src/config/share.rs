@@ -9,6 +9,17 @@ pub(crate) const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
 pub(crate) const DEAD_LETTER_COPY: &str = "errors.deadletterqueue.copy.record.enable";
 pub(crate) const TAKES_DEAD_LETTERS: &str = "errors.deadletterqueue.group.enable";
 
+/// Settings of the broker: the default, and the bounds for a group's own value.
+const LOCK_MS: [&str; 3] =
+    ["group.share.record.lock.duration.ms", "group.share.min.record.lock.duration.ms", "group.share.max.record.lock.duration.ms"];
+const DELIVERIES: [&str; 3] =
+    ["group.share.delivery.count.limit", "group.share.min.delivery.count.limit", "group.share.max.delivery.count.limit"];
+const LOCKS: [&str; 3] = [
+    "group.share.partition.max.record.locks",
+    "group.share.min.partition.max.record.locks",
+    "group.share.max.partition.max.record.locks",
+];
+
 /// The group settings of KIP-1191. Kafka 4.3 lacks them, so the broker describes them only for a group that sets them.
 #[rustfmt::skip]
 pub static DEAD_LETTER_GROUP_SETTINGS: [Setting; 2] = [
@@ -47,13 +58,16 @@ impl ShareSettings {
     /// `own` has the group's own values.
     pub(crate) fn of(own: &Values, broker: &BrokerSettings) -> ShareSettings {
         let text = |name: &str| own.get(name).map_or("", String::as_str);
-        let number = |name: &str, most: i64| {
-            text(name.trim_start_matches("group.")).parse().ok().or_else(|| broker.number(name)).unwrap_or(most).clamp(1, most)
+        let number = |[name, low, high]: [&str; 3], most: i64| {
+            // The operator may have narrowed the bounds since the group got its value.
+            let bounded = |own: i64| Some(own.max(broker.number(low)?).min(broker.number(high)?));
+            let own = text(name.trim_start_matches("group.")).parse().ok().and_then(bounded);
+            own.or_else(|| broker.number(name)).unwrap_or(most).clamp(1, most)
         };
         ShareSettings {
-            lock_ms: number("group.share.record.lock.duration.ms", i32::MAX.into()).unsigned_abs(),
-            deliveries_max: number("group.share.delivery.count.limit", i64::MAX).try_into().unwrap_or(u8::MAX),
-            locks_max: number("group.share.partition.max.record.locks", SHARE_RECORDS_MAX),
+            lock_ms: number(LOCK_MS, i32::MAX.into()).unsigned_abs(),
+            deliveries_max: number(DELIVERIES, i64::MAX).try_into().unwrap_or(u8::MAX),
+            locks_max: number(LOCKS, SHARE_RECORDS_MAX),
             may_renew: text("share.renew.acknowledge.enable") != "false",
             reads_committed: text("share.isolation.level") == "read_committed",
             start: Start::parse(text("share.auto.offset.reset")).unwrap_or(Start::Latest),

@@ -31,6 +31,8 @@ pub(crate) struct DeadLetters<'a> {
     pub(crate) partition: i32,
     pub(crate) timestamp: i64,
     pub(crate) copies_records: bool,
+    /// Whether the letters go to the topic of their records.
+    pub(crate) is_own_topic: bool,
     /// The largest batch that the dead-letter topic takes.
     pub(crate) bytes_max: usize,
     pub(crate) batch: BatchBuilder,
@@ -63,10 +65,13 @@ impl DeadLetters<'_> {
             let delta = next.0 - batch.offsets.start;
             while records.next_if(|record| i64::from(record.offset_delta) < delta).is_some() {}
             match records.next_if(|record| i64::from(record.offset_delta) == delta) {
-                // Markers and the gaps within a batch are locked with their neighbours, but no application has seen them.
+                // Markers are locked with their neighbours, but no application has seen them.
                 _ if header.is_control() => self.offsets.push(next.0),
                 None if body.is_none() => self.add(next, Err(TOO_LARGE))?,
-                None if next.2 == Cause::Exhausted => self.offsets.push(next.0),
+                // A group that reads its own letters would otherwise reject them for ever.
+                Some(record) if self.is_own_topic && record.headers.clone().any(|(name, _)| name.starts_with(PREFIX)) => {
+                    self.offsets.push(next.0)
+                }
                 record => self.add(next, record.ok_or(DELETED))?,
             }
         }

@@ -1,7 +1,7 @@
 //! Chooses the records for a share fetch. The leader sends whole batches, and names the offsets in them that the member holds.
 //!
 //! Records that have failed often come in ever smaller portions, and alone in their last delivery. So a record that crashes its
-//! consumer does not exhaust its neighbours.
+//! consumer does not exhaust its neighbours. As in Kafka, that needs a delivery limit of at least 3.
 //!
 //! Source: KIP-932, KIP-1206 (acquire modes), and the answers of a real Kafka 4.3.1.
 
@@ -69,7 +69,7 @@ impl Delivery {
             let enough = cut.map_or(enough, |batch| enough.min(batch.offsets.end));
             let bound = if offer.width.is_some() { offer.offsets.end } else { window.start().saturating_add(SHARE_RECORDS_MAX) };
             let bound = if demand.is_exact { enough } else { bound }.min(first.saturating_add(portion.unwrap_or(i64::MAX)));
-            let must_wait = portion.is_some() && !self.ranges.is_empty();
+            let must_wait = portion.is_some() && demand.bytes > 0;
             let end = if must_wait { first } else { self.add_batches(demand, batches, first, enough.min(bound)).min(bound) };
             if end > first {
                 self.ranges.insert(first, (end, window.reserve(&offer, end, settings)));

@@ -29,7 +29,7 @@ const STANDINGS: [Standing; 4] =
 pub struct Progress {
     /// Names this state. A leader may replace only the state whose stamp it knows. 0 stands for no state.
     pub stamp: u64,
-    /// The epoch of the leader that wrote it.
+    /// The epoch of the leader that wrote it; -1 after a reset.
     pub leader_epoch: i32,
     /// The first offset that was never delivered. If it is negative, `share.auto.offset.reset` decides.
     pub end: i64,
@@ -91,6 +91,15 @@ impl Progress {
     #[must_use]
     pub fn start(&self) -> i64 {
         self.unfinished.first().map_or(self.end, |first| first.offsets.start)
+    }
+
+    /// Forgets the offsets from `end` on.
+    pub(crate) fn truncate(&mut self, end: i64) {
+        self.end = end;
+        self.unfinished.retain_mut(|range| {
+            range.offsets.end = range.offsets.end.min(end);
+            !range.offsets.is_empty()
+        });
     }
 
     /// The number of unfinished offsets before `end` whose state passes the test.

@@ -1,7 +1,7 @@
 //! [`ReadAhead`]: the batches of one read of a log. Share fetches take few records each, so one read serves many of them.
 
 use crate::ids::Offset;
-use crate::log::{ProducerTable, RecordRun};
+use crate::log::{AbortedTransaction, RecordRun};
 use crate::record::BatchHeader;
 use crate::sorted::SortedMap;
 use bytes::Bytes;
@@ -25,9 +25,9 @@ pub(super) struct ReadBatch {
 }
 
 impl ReadAhead {
-    /// The result of a read of the offsets `asked`. Leaves out the aborted transactions that `producers` knows. A run without
+    /// The result of a read of the offsets `asked`. Leaves out the aborted transactions that `aborted` names up to an offset. A run without
     /// batches means that compaction has removed all of them.
-    pub(crate) fn new(asked: Range<i64>, run: RecordRun, producers: Option<&ProducerTable>) -> ReadAhead {
+    pub(crate) fn new(asked: Range<i64>, run: RecordRun, aborted: impl FnOnce(Offset) -> Vec<AbortedTransaction>) -> ReadAhead {
         let mut whole = Vec::new();
         for mut slice in run.slices {
             while let Some(header) = BatchHeader::parse(&slice).ok().filter(|header| header.total_len() <= slice.len()) {
@@ -35,7 +35,7 @@ impl ReadAhead {
             }
         }
         let end = whole.last().map_or(asked.end, |(header, _)| header.offset_end().0);
-        let aborted = producers.into_iter().flat_map(|table| table.aborted_within(Offset(asked.start), Offset(end)));
+        let aborted = aborted(Offset(end)).into_iter();
         let markers: SortedMap<_, _> = aborted.map(|one| ((one.producer_id, one.first), one.marker)).collect();
         let is_aborted = |header: &BatchHeader| {
             let before = markers.range(..=(header.producer_id, header.base_offset)).next_back();

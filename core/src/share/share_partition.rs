@@ -10,6 +10,11 @@ use crate::ids::Term;
 use crate::sorted::SortedSet;
 use crate::time::Instant;
 
+/// Each change of a window pays for writing so many ranges.
+const RANGES_PER_CHANGE: u64 = 16;
+/// A millisecond of waiting pays for so many, which is 600 KB a second.
+const RANGES_PER_MS: u64 = 50;
+
 /// A window, and the requests that wait for it.
 #[derive(Debug)]
 pub(crate) struct SharePartition {
@@ -45,6 +50,8 @@ pub(crate) struct Storage {
     pub(crate) stamp: u64,
     /// The revision of the window that is stored.
     pub(crate) revision: u64,
+    /// The time and the number of ranges of the last write.
+    pub(crate) last_write: (Instant, u64),
     /// The number of the unanswered question.
     pub(crate) call: Option<u64>,
     /// Whether the leader must read the stored state: at first, and when an administrator may have changed it.
@@ -109,8 +116,22 @@ impl SharePartition {
         self.queue.is_empty() && self.writers.is_empty() && self.window.as_ref().is_none_or(is_stored)
     }
 
+    /// When the leader stores the changes that no write has yet. A write has the whole state, whose size may grow with the number
+    /// of members. So a large state waits for further changes, or the cost would grow with the square of that number.
+    pub(crate) fn write_at(&self) -> Option<Instant> {
+        let (changes, (at, ranges)) = (self.window.as_ref()?.revision() - self.storage.revision, self.storage.last_write);
+        let unpaid = ranges.saturating_sub(changes.saturating_mul(RANGES_PER_CHANGE));
+        (changes > 0 && self.storage.call.is_none()).then(|| at.plus_ms(unpaid / RANGES_PER_MS))
+    }
+
     pub(crate) fn next_deadline(&self) -> Instant {
         let pause = if let Letters::PausedUntil(at) = self.letters { Some(at) } else { None };
-        self.window.as_ref().and_then(Window::next_deadline).into_iter().chain(pause).fold(self.review_at, Instant::min)
+        self.window
+            .as_ref()
+            .and_then(Window::next_deadline)
+            .into_iter()
+            .chain(pause)
+            .chain(self.write_at())
+            .fold(self.review_at, Instant::min)
     }
 }

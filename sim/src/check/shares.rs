@@ -44,6 +44,7 @@ struct RecordHistory {
     acceptances: u32,
     rejections: u32,
     finished_at: Option<u64>,
+    /// Whether a dead letter has a copy of it.
     has_letter: bool,
 }
 
@@ -145,7 +146,7 @@ impl ShareHistory {
     /// The dead-letter topic has this letter about a record of `key`.
     pub(crate) fn letter(&mut self, key: Key, letter: &Letter) -> Result<(), Breach> {
         let record = self.records.entry((key, letter.offset)).or_default();
-        record.has_letter = true;
+        record.has_letter |= letter.value.is_some();
         let has_cause = if letter.is_rejected { record.rejections > 0 } else { letter.count == self.limit };
         let has_value = letter.value.zip(record.value).is_none_or(|(copy, value)| copy == value);
         if has_cause && has_value && record.deliveries.iter().all(|one| one.count <= letter.count) {

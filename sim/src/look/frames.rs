@@ -81,7 +81,7 @@ fn of_module(kind: u8) -> &'static str {
         Some(MessageKind::Repair) => "a message about the repair of damage",
         Some(MessageKind::Recall) => "a message about the promises on a lost disk",
         Some(MessageKind::GroupLag) => "a message about the lag of groups",
-        Some(MessageKind::Share) => "share groups",
+        Some(MessageKind::Share) => "a message about share groups",
         Some(MessageKind::Markers) => "a message about the markers of transactions",
         Some(MessageKind::Verification) => "a message that verifies a transaction",
         Some(MessageKind::Compaction) => "a message about compaction",

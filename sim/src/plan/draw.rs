@@ -67,6 +67,7 @@ fn drill_or_ordinary(seed: u64) -> Plan {
     if super::tiered::is_drill(seed) {
         let mut plan =
             around(&super::drills::of_tiered_storage(seed), seed, Theme { is_duel: false, is_stale: false, is_brief: true });
+        operations::add_workers(&mut plan);
         super::tiered::add(&mut plan);
         return plan;
     }

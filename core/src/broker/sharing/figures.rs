@@ -77,6 +77,7 @@ impl Broker {
     pub(in crate::broker) fn share_metrics(&self, now: Now) -> ShareMetrics {
         let partitions = self.listed_progress().filter_map(|(group, log_id, progress)| {
             let (topic, partition) = self.named_partition(log_id)?;
+            let locked = progress.count(|standing| standing == Standing::Locked);
             let measured = self.group_lag.measured(group, log_id);
             let lag = measured.map(|(end, _)| end.0.max(progress.end) - progress.end + progress.count(|_| true));
             let age_ms = measured.and_then(|(_, time)| time).map(|time| now.wall.0.saturating_sub(time).max(0));
@@ -87,7 +88,7 @@ impl Broker {
                 start_offset: progress.start(),
                 lag,
                 lag_ms: if lag == Some(0) { lag } else { age_ms },
-                locked: progress.count(|standing| standing == Standing::Locked),
+                locked: if locked > 0 && self.group_states().any(|groups| groups.may_hold_locks(group)) { locked } else { 0 },
                 dead: progress.dead,
                 pending_dead_letters: progress.count(|standing| matches!(standing, Standing::Dead(_))),
             })

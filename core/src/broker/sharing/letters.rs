@@ -13,7 +13,6 @@ use crate::config::share::TAKES_DEAD_LETTERS;
 use crate::config::topic_value;
 use crate::controller::TopicState;
 use crate::ids::LogId;
-use crate::log::RecordRun;
 use crate::mutant::Mutant;
 use crate::output::Outputs;
 use crate::partition::{Acks, AppendEnd, Asker};
@@ -24,7 +23,6 @@ use crate::share::read_ahead::ReadAhead;
 use crate::share::share_partition::Letters;
 use crate::time::Now;
 use bytes::Bytes;
-use core::ops::Range;
 
 /// Milliseconds between two attempts.
 const PAUSE_MS: u64 = 1_000;
@@ -34,21 +32,18 @@ impl Broker {
     pub(super) fn write_letters(&mut self, now: Now, key: &Key, out: &mut Outputs) {
         let Some(share) = self.local.share(key).filter(|share| share.letters == Letters::Idle) else { return };
         let offsets: Vec<i64> = share.dead().map(|(offset, ..)| offset).collect();
-        let Some((first, raft)) = offsets.first().zip(self.local.replicas.group(key.log_id)) else { return };
+        let Some(first) = offsets.first() else { return };
+        let Some((replica, raft)) = self.local.view(now).replica(key.log_id) else { return };
         if share.settings.dead_letter_topic.is_none() {
             return self.letters_ended(now, key, share.life, Ok(offsets));
         }
         if let Err(why) = self.dead_letter_topic(key) {
             return self.pause_letters(now, key, why);
         }
-        let from = raft.log().log_start().0.max(*first);
-        // After an unclean election, the log may end before the record.
+        let from = replica.log_start(raft).0.max(*first);
         let range = from..raft.high_watermark().0.max(from.saturating_add(1));
-        if let Some(share) = self.local.share_mut(key) {
-            share.letters = Letters::Busy;
-        }
-        if let Some(run) = self.read_for_share(key, range.clone(), Reader::Letters, out) {
-            self.send_letters(now, key, range, run);
+        if let Some(read) = self.read_for_share(now, key, range, Reader::Letters, out) {
+            self.send_letters(now, key, read);
         }
     }
 
@@ -59,18 +54,22 @@ impl Broker {
         if topic.configs.get(TAKES_DEAD_LETTERS).is_none_or(|value| value != "true") {
             return Err("the topic lacks the setting errors.deadletterqueue.group.enable=true");
         }
+        let policy = topic_value("cleanup.policy", &topic.configs, self.local.controller.layers()).and_then(|found| found.value);
+        if policy.is_some_and(|policy| policy.contains("compact")) {
+            return Err("the topic is compacted, so it would lose letters");
+        }
         Ok(topic)
     }
 
     /// The dead records are read: sends one batch of letters.
-    pub(super) fn send_letters(&mut self, now: Now, key: &Key, range: Range<i64>, run: Result<RecordRun, ErrorCode>) {
-        let Ok(run) = run else { return self.pause_letters(now, key, "the broker can't read the records") };
+    pub(super) fn send_letters(&mut self, now: Now, key: &Key, read: Result<ReadAhead, ErrorCode>) {
+        let Ok(read) = read else { return self.pause_letters(now, key, "the broker can't read the records") };
         let target = match self.dead_letter_topic(key) {
             Ok(target) => target,
             Err(why) => return self.pause_letters(now, key, why),
         };
         let Some((share, (topic, partition))) = self.local.share(key).zip(self.named_partition(key.log_id)) else { return };
-        let Some(raft) = self.local.replicas.group(key.log_id) else { return };
+        let Some((replica, raft)) = self.local.view(now).replica(key.log_id) else { return };
         let size = |name| topic_value(name, &target.configs, self.local.controller.layers())?.value?.parse::<usize>().ok();
         let bytes_max = size("max.message.bytes").min(size("segment.bytes")).unwrap_or(0);
         let mut letters = DeadLetters {
@@ -78,18 +77,21 @@ impl Broker {
             topic,
             partition,
             timestamp: now.wall.0,
+            is_own_topic: target.name == topic,
             copies_records: share.settings.copies_records,
             // The topic's codec may make random bytes a little longer.
             bytes_max: bytes_max - bytes_max / 256,
             ..DeadLetters::default()
         };
-        letters.fill(share.dead(), raft.log().log_start().0, &ReadAhead::new(range, run, None));
+        letters.fill(share.dead(), replica.log_start(raft).0, &read);
         let (life, DeadLetters { batch, offsets, .. }) = (share.life, letters);
-        // A group that reads its own dead letters would otherwise reject them for ever.
-        if batch.count() == 0 || target.name == topic {
+        if batch.count() == 0 {
             return self.letters_ended(now, key, life, Ok(offsets));
         }
         let log_id = target.partitions[partition.unsigned_abs() as usize % target.partitions.len()].log_id;
+        if let Some(share) = self.local.share_mut(key) {
+            share.letters = Letters::Busy;
+        }
         if self.config.mutant.is(Mutant::ArchivedBeforeDeadLetter) {
             self.letters_ended(now, key, life, Ok(offsets.clone()));
         }

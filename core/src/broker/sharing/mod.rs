@@ -47,6 +47,8 @@ pub(super) struct Sharing {
     calls: calls::Calls,
     /// Reads and searches under way, each with the life of its share partition.
     reads: SortedMap<u64, (Key, u64, reads::Read)>,
+    /// Look-ups of start offsets that wait for tiered storage.
+    lookups: SortedMap<Key, crate::api::list_offsets::ListOffsetsJob>,
     /// The share partitions that keep batches in memory, the oldest read first.
     readers: VecDeque<Key>,
     timers: Timers<Timer>,

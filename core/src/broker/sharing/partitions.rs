@@ -8,7 +8,7 @@ use crate::broker::Broker;
 use crate::config::share::{ShareSettings, Start};
 use crate::controller::ConfigResource;
 use crate::coordinator::group;
-use crate::ids::LogId;
+use crate::ids::{LeaderEpoch, LogId};
 use crate::limits::SHARE_PARTITIONS_MAX;
 use crate::output::Outputs;
 use crate::protocol::{ErrorCode, Text};
@@ -64,23 +64,28 @@ impl Broker {
         };
         // Until then, the high watermark may be too low.
         if raft.is_serving() {
-            self.feed_fetches(key, out);
+            self.resume_lookup(now, key, out);
+            self.feed_fetches(now, key, out);
             self.write_letters(now, key, out);
             self.ask_about_share(now, key);
         }
         if let Some(share) = self.local.share(key) {
-            self.sharing.timers.set(Timer::Partition(key.clone()), share.next_deadline());
+            self.sharing.timers.set(Timer::Partition(key.clone()), share.next_deadline().max(now.monotonic.plus_ms(1)));
         }
     }
 
     /// Stores the changes of a share partition, or reads its stored state.
     fn ask_about_share(&mut self, now: Now, key: &Key) {
-        let Some(share) = self.local.share(key).filter(|share| share.storage.call.is_none()) else { return };
+        let Some(share) = self.local.share_mut(key).filter(|share| share.storage.call.is_none()) else { return };
+        if share.write_at().is_some_and(|at| at > now.monotonic) {
+            return;
+        }
         let changed = share.window.as_ref().filter(|window| window.revision() > share.storage.revision);
         let (question, purpose) = match changed {
             Some(window) => {
                 let (expected, revision) = (share.storage.stamp, window.revision());
                 let mut progress = window.progress(share.term.leader_epoch().0);
+                share.storage.last_write = (now.monotonic, progress.unfinished.len() as u64);
                 let stamp = self.unique_number(now);
                 progress.stamp = stamp;
                 (Question::Store { key: key.clone(), expected, progress }, Purpose::Store { key: key.clone(), stamp, revision })
@@ -114,11 +119,29 @@ impl Broker {
             _ if stored.leader_epoch > share.term.leader_epoch().0 && !share.storage.has_yielded => {
                 share.storage.has_yielded = true
             }
-            _ if stored.end >= 0 => share.window = Some(Window::load(&stored, self.config.mutant)),
+            _ if stored.end >= 0 => self.continue_share(key, stored),
             // The window skips to the start of the log by itself.
             Start::Earliest => self.begin_share(key, Some(0)),
             Start::Latest => self.begin_share(key, None),
             Start::Age(ms) => self.look_up_start(now, key, now.wall.0.saturating_sub(ms).max(0), out),
+        }
+    }
+
+    /// Continues from a stored state. After an unclean election, other records may have offsets that the group has passed.
+    fn continue_share(&mut self, key: &Key, mut stored: Progress) {
+        let Some(raft) = self.local.replicas.group(key.log_id) else { return };
+        let is_of_earlier_leader = (0..raft.term().leader_epoch().0).contains(&stored.leader_epoch);
+        let end = is_of_earlier_leader.then(|| raft.epoch_end(LeaderEpoch(stored.leader_epoch)).1.0);
+        if let Some(end) = end.filter(|end| (0..stored.end).contains(end)) {
+            let (partition, group) = (self.label(key.log_id), key.group.as_str());
+            self.notices.warn(format!(
+                "{partition} has lost records: share group {group:?} goes back from offset {} to {end}",
+                stored.end
+            ));
+            stored.truncate(end);
+        }
+        if let Some(share) = self.local.share_mut(key) {
+            share.window = Some(Window::load(&stored, self.config.mutant));
         }
     }
 
@@ -182,6 +205,7 @@ impl Broker {
         let Some(partition) = self.local.partitions.get_mut(key.log_id) else { return };
         let (place, Some(share)) = (partition.place(), partition.shares.remove(&key.group)) else { return };
         self.sharing.loaded -= 1;
+        self.sharing.lookups.remove(key);
         self.sharing.timers.cancel(&Timer::Partition(key.clone()));
         if let Some(call) = share.storage.call {
             self.cancel_call(call);

@@ -17,7 +17,9 @@ use crate::output::{Output, Outputs};
 use crate::partition::Asker;
 use crate::protocol::ErrorCode;
 use crate::protocol::messages::list_offsets::{ListOffsetsRequest, request};
+use crate::remote::Unread;
 use crate::share::read_ahead::ReadAhead;
+use crate::share::share_partition::Letters;
 use crate::sorted::SortedSet;
 use crate::time::Now;
 use core::ops::Range;
@@ -46,12 +48,18 @@ pub(super) enum Reader {
     Letters,
 }
 
+impl Reader {
+    fn skips_aborted(self, mutant: Mutant) -> bool {
+        matches!(self, Reader::Fetch { reads_committed: true, .. }) && !mutant.is(Mutant::AbortedRecordsShared)
+    }
+}
+
 impl Broker {
     /// Gives records to the waiting fetches, until there are no more of either, or the disk must read.
-    pub(super) fn feed_fetches(&mut self, key: &Key, out: &mut Outputs) {
+    pub(super) fn feed_fetches(&mut self, now: Now, key: &Key, out: &mut Outputs) {
         while let Some((offsets, reader)) = self.feed_from_memory(key) {
-            let Some(run) = self.read_for_share(key, offsets.clone(), reader, out) else { return };
-            self.keep_read(key, offsets, run);
+            let Some(read) = self.read_for_share(now, key, offsets, reader, out) else { return };
+            self.keep_read(key, read);
         }
     }
 
@@ -59,10 +67,10 @@ impl Broker {
     fn feed_from_memory(&mut self, key: &Key) -> Option<(Range<i64>, Reader)> {
         let raft = self.local.replicas.group(key.log_id).filter(|raft| raft.is_serving())?;
         let partition = self.local.partitions.get_mut(key.log_id)?;
-        let (place, stable) = (partition.place(), partition.last_stable_offset(raft));
+        let (place, log_start, stable) = (partition.place(), partition.log_start(raft), partition.last_stable_offset(raft));
         let share = &mut **partition.shares.get_mut(&key.group)?;
         share.first_end.get_or_insert(raft.high_watermark().0);
-        share.window.as_mut()?.skip_to(raft.log().log_start().0);
+        share.window.as_mut()?.skip_to(log_start.0);
         let reads_committed = share.settings.reads_committed;
         let end = if reads_committed { stable } else { raft.high_watermark() }.0;
         loop {
@@ -93,31 +101,57 @@ impl Broker {
         }
     }
 
-    /// Reads from the first of these offsets on. `None`: the result comes later.
+    /// Reads from the first of these offsets on. `None`: the disk answers later, or an object from tiered storage will wake the
+    /// partition.
     pub(super) fn read_for_share(
         &mut self,
+        now: Now,
         key: &Key,
         offsets: Range<i64>,
         reader: Reader,
         out: &mut Outputs,
-    ) -> Option<Result<RecordRun, ErrorCode>> {
-        let log = self.local.replicas.group(key.log_id)?.log();
-        if let Some(hole) = log.hole_at(Offset(offsets.start)) {
+    ) -> Option<Result<ReadAhead, ErrorCode>> {
+        let (partition, raft) = self.local.partitions.get(key.log_id).zip(self.local.replicas.group(key.log_id))?;
+        let (log, from, end) = (raft.log(), Offset(offsets.start), Offset(offsets.end));
+        let gap = |end: Offset| Some(Ok(ReadAhead::new(from.0..end.0, RecordRun::default(), |_| Vec::new())));
+        if from < log.log_start() {
+            let skips_aborted = reader.skips_aborted(self.config.mutant);
+            return match self.local.partitions.remote().read(now.monotonic, partition.remote(), from, READ_BYTES) {
+                Ok(found) => {
+                    Some(Ok(ReadAhead::new(offsets, found.run, |_| if skips_aborted { found.aborted } else { Vec::new() })))
+                }
+                Err(Unread::Loading) => None,
+                Err(Unread::Failed(error)) => Some(Err(error)),
+                Err(Unread::Passed) => gap(log.log_start()),
+            };
+        }
+        if let Some(hole) = log.hole_at(from) {
             return Some(Err(if hole.is_lost { ErrorCode::CorruptMessage } else { ErrorCode::KafkaStorageError }));
         }
-        match log.plan_read(Offset(offsets.start), Offset(offsets.end), READ_BYTES) {
-            ReadPlan::Empty => Some(Ok(RecordRun::default())),
-            ReadPlan::Ready(run) => Some(Ok(run)),
+        match log.plan_read(from, end, READ_BYTES) {
+            ReadPlan::Empty if log.is_compacted_before(end) || from >= raft.high_watermark() => gap(end),
+            ReadPlan::Empty => Some(Err(ErrorCode::KafkaStorageError)),
+            ReadPlan::Ready(run) => Some(Ok(self.local_batches(key.log_id, offsets, run, reader))),
             ReadPlan::Disk { file, position, length, stretch } => {
                 if let Reader::Fetch { request, .. } = reader {
                     self.parking.share_job(request)?.read_bytes += u64::from(length);
                     self.local.share_mut(key)?.is_reading = true;
+                } else {
+                    self.local.share_mut(key)?.letters = Letters::Busy;
                 }
                 let asker = self.share_asker(key, Read::Records { offsets, stretch, length, reader })?;
                 self.read(asker, file, position, length, out);
                 None
             }
         }
+    }
+
+    fn local_batches(&self, log_id: LogId, offsets: Range<i64>, run: RecordRun, reader: Reader) -> ReadAhead {
+        let (from, producers) =
+            (Offset(offsets.start), self.producers(log_id).filter(|_| reader.skips_aborted(self.config.mutant)));
+        ReadAhead::new(offsets, run, |end| {
+            producers.into_iter().flat_map(|table| table.aborted_within(from, end)).copied().collect()
+        })
     }
 
     fn share_asker(&mut self, key: &Key, read: Read) -> Option<Asker> {
@@ -127,10 +161,8 @@ impl Broker {
     }
 
     /// Keeps the batches of a read for the fetches, or gives them its error.
-    fn keep_read(&mut self, key: &Key, offsets: Range<i64>, run: Result<RecordRun, ErrorCode>) {
-        let Some((partition, share)) = self.local.partitions.get(key.log_id).zip(self.local.share(key)) else { return };
-        let skips_aborted = share.settings.reads_committed && !self.config.mutant.is(Mutant::AbortedRecordsShared);
-        let read = run.map(|run| ReadAhead::new(offsets, run, skips_aborted.then(|| partition.producers().committed())));
+    fn keep_read(&mut self, key: &Key, read: Result<ReadAhead, ErrorCode>) {
+        let Some(partition) = self.local.partitions.get(key.log_id) else { return };
         let (place, Some(share)) = (partition.place(), self.local.share_mut(key)) else { return };
         match read {
             Ok(read) => share.read = read,
@@ -167,15 +199,16 @@ impl Broker {
             _ if !is_alive => {}
             (Read::Records { offsets, stretch, length, reader }, Told::Read(data)) => {
                 let run = self.finish_share_read(key.log_id, &offsets, stretch, &data, out);
+                let read = run.map(|run| self.local_batches(key.log_id, offsets, run, reader));
                 let Reader::Fetch { request, reads_committed } = reader else {
-                    return self.send_letters(now, &key, offsets, run);
+                    return self.send_letters(now, &key, read);
                 };
                 let Some(share) = self.local.share_mut(&key) else { return };
                 share.is_reading = false;
-                if share.settings.reads_committed == reads_committed && run != Err(ErrorCode::OffsetOutOfRange) {
-                    self.keep_read(&key, offsets, run);
+                if share.settings.reads_committed == reads_committed && !matches!(read, Err(ErrorCode::OffsetOutOfRange)) {
+                    self.keep_read(&key, read);
                 }
-                self.go_on_reading(&key, request, length, out);
+                self.go_on_reading(now, &key, request, length, out);
             }
             (Read::Start(mut job), Told::Read(data)) => match job.read_done(&self.local.view(now), &data) {
                 Ok(step) => self.go_on_to_start(&key, job, step, out),
@@ -210,7 +243,7 @@ impl Broker {
         }
         match log.finish_read(from, Offset(offsets.end), READ_BYTES, stretch, data, self.config.mutant) {
             // A read stops before damage, so its empty result does not prove a gap.
-            Ok(run) if run.bytes == 0 && log.is_damaged() => {}
+            Ok(run) if run.bytes == 0 && (log.is_damaged() || !log.is_compacted_before(Offset(offsets.end))) => {}
             Ok(run) => return Ok(run),
             Err(damage) => self.read_is_damaged((log_id, from), data.data().len(), damage, out),
         }
@@ -218,14 +251,14 @@ impl Broker {
     }
 
     /// A read for this fetch has ended. Hands out its records before another read can displace them.
-    fn go_on_reading(&mut self, key: &Key, request: u64, length: u32, out: &mut Outputs) {
+    fn go_on_reading(&mut self, now: Now, key: &Key, request: u64, length: u32, out: &mut Outputs) {
         if let Some(job) = self.parking.share_job(request) {
             job.read_bytes -= u64::from(length);
             if core::mem::take(&mut job.has_postponed_reads) {
                 job.queues.iter().for_each(|log_id| self.sharing.wake(*log_id, &key.group));
             }
         }
-        self.feed_fetches(key, out);
+        self.feed_fetches(now, key, out);
     }
 
     /// Looks for the first record at or after a time, as ListOffsets does.
@@ -234,13 +267,24 @@ impl Broker {
         let partitions = vec![request::Partitions { partition_index, current_leader_epoch: -1, timestamp }];
         let topics = vec![request::Topics { name: topic.into(), partitions }];
         let (view, request) = (self.local.view(now), ListOffsetsRequest { replica_id: -1, topics, ..Default::default() });
-        let mut job = Box::new(ListOffsetsJob::new(&view, LIST_OFFSETS_VERSION, request, &SortedSet::new()));
-        let step = job.advance(&view);
+        let job = ListOffsetsJob::new(&view, LIST_OFFSETS_VERSION, request, &SortedSet::new());
+        self.sharing.lookups.insert(key.clone(), job);
+        self.resume_lookup(now, key, out);
+    }
+
+    /// Continues a look-up that waits for no read and no search.
+    pub(super) fn resume_lookup(&mut self, now: Now, key: &Key, out: &mut Outputs) {
+        let Some(mut job) = self.sharing.lookups.remove(key).map(Box::new) else { return };
+        let step = job.advance(&self.local.view(now));
         self.go_on_to_start(key, job, step, out);
     }
 
     fn go_on_to_start(&mut self, key: &Key, job: Box<ListOffsetsJob>, step: Option<LookupStep>, out: &mut Outputs) {
         let Some(step) = step else {
+            if job.awaits_object() {
+                self.sharing.lookups.insert(key.clone(), *job);
+                return;
+            }
             return match job.respond().topics.iter().flat_map(|topic| &topic.partitions).find(|found| found.error_code == 0) {
                 Some(found) => self.begin_share(key, Some(found.offset).filter(|offset| *offset >= 0)),
                 None => self.drop_share(key, NOT_LEADER),

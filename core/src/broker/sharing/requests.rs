@@ -145,7 +145,7 @@ impl Broker {
             match key {
                 Ok(key) => {
                     job.queues.push(key.log_id);
-                    self.feed_fetches(&key, out);
+                    self.feed_fetches(now, &key, out);
                 }
                 // The client should turn to the new leader without delay.
                 Err((ErrorCode::NotLeaderOrFollower, _)) => {

@@ -10,7 +10,7 @@ use crate::ids::LogId;
 use crate::limits::EXPIRY_BYTES_PER_TURN;
 use crate::mutant::Mutant;
 use crate::protocol::{ErrorCode, Text};
-use crate::share::{Progress, ProgressRecord};
+use crate::share::{Progress, ProgressRecord, Standing};
 use crate::sorted::SortedMap;
 
 /// A question about the progress of a share group.
@@ -66,6 +66,11 @@ fn act(groups: &Groups, turn: &mut Turn<'_>, id: &Text, action: ProgressAction) 
             let topics =
                 groups.share(id).into_iter().flat_map(|group| cluster.topics().filter(|topic| group.subscribes(&topic.name)));
             let mut all = stored.clone();
+            if !groups.may_hold_locks(id) {
+                let locked =
+                    all.values_mut().flat_map(|one| &mut one.unfinished).filter(|range| range.standing == Standing::Locked);
+                locked.for_each(|range| range.standing = Standing::Available);
+            }
             for partition in topics.flat_map(|topic| &topic.partitions) {
                 all.entry(partition.log_id).or_insert(Progress::at(-1));
             }
@@ -78,8 +83,10 @@ fn act(groups: &Groups, turn: &mut Turn<'_>, id: &Text, action: ProgressAction) 
                 share::ShareGroup::create(groups, turn, id).map_err(|refusal| refusal.error)?
             }
             let stamp = turn.context.random | 1;
-            let new: ProgressByLog =
-                starts.into_iter().map(|(log_id, start)| (log_id, Progress { stamp, ..Progress::at(start) })).collect();
+            let new: ProgressByLog = starts
+                .into_iter()
+                .map(|(log_id, start)| (log_id, Progress { stamp, leader_epoch: -1, ..Progress::at(start) }))
+                .collect();
             new.iter().for_each(|(log_id, progress)| write(turn, id, *log_id, Some(progress)));
             Ok(new)
         }
@@ -131,6 +138,11 @@ impl Groups {
     #[must_use]
     pub fn progress(&self, group: &str) -> &ProgressByLog {
         self.groups.get(group).map_or(&NONE, |group| &group.progress)
+    }
+
+    /// Whether a share group has members. Otherwise its stored locks are those of a dead leader, which no fetch has cleared.
+    pub(crate) fn may_hold_locks(&self, group: &str) -> bool {
+        self.share(group).is_some_and(|group| !group.is_empty())
     }
 
     /// The progress of all share groups.

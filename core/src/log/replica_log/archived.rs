@@ -40,6 +40,11 @@ impl ReplicaLog {
         Some(self.read_around_holes(from.max(row.offset), (file.range.file(self.log_id), row.position, length), stretch))
     }
 
+    /// Whether an empty read before `end` means that compaction has removed the records.
+    pub(crate) fn is_compacted_before(&self, end: Offset) -> bool {
+        end <= self.start.base_offset && !self.archive.is_hidden
+    }
+
     /// The archive's files and the epochs before the live part, for a log that starts there. Empty if consumers begin in the live
     /// part.
     pub(crate) fn archive_list(&self, start: &LogStart, archive: &Archive) -> ArchiveList {

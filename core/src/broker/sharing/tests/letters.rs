@@ -83,3 +83,14 @@ fn a_record_that_is_too_large_for_a_copy_gets_a_letter_without_one() {
         (0..).zip(letters(&mut queue)).filter(|(_, letter)| letter.ends_with("too large.")).map(|(at, _)| at).collect();
     assert_eq!(skipped, [0, 11, 12]);
 }
+
+#[test]
+fn a_group_that_reads_its_own_letters_writes_none_about_them() {
+    let mut queue = Queue::with(1, &[(TAKES_DEAD_LETTERS, "true")], &[(DEAD_LETTER_TOPIC, "jobs")]);
+    queue.produce(1);
+    for offset in 0..2 {
+        assert_eq!(queue.fetch("a", 9), [(offset, offset, 1)]);
+        queue.acknowledge("a", (offset, offset), Reject);
+    }
+    assert_eq!(queue.describe(), "start=2 lag=0 locked=0 dead=2");
+}

@@ -96,3 +96,30 @@ fn a_member_above_its_quota_can_acknowledge_and_gets_no_records() {
     assert!(queue.ask(&request).throttle_time_ms > 0);
     assert_eq!(queue.describe(), "start=1 lag=199 locked=0 dead=0");
 }
+
+/// Each member holds one record, no two are neighbours, and all finish within half a second.
+#[test]
+fn the_stored_bytes_grow_at_most_linearly_from_100_to_1000_members() {
+    let stored_bytes = |members: i64| {
+        let mut queue = Queue::new(&[("share.record.lock.duration.ms", "60000")]);
+        queue.rig.broker.settings.given.remove("group.share.max.share.sessions");
+        (0..members / 10).for_each(|_| queue.produce(20));
+        let accept = |queue: &mut Queue, offset: i64| {
+            let request = queue.verdict(&(offset / 2).to_string(), (offset, offset), Accept);
+            queue.rig.send(&request, 2);
+            queue.rig.advance((500 * (offset / 2 + 1) / members - 500 * (offset / 2) / members).unsigned_abs());
+        };
+        for member in 0..members {
+            let request = queue.request(&member.to_string(), 2);
+            queue.rig.send(&request, 2);
+        }
+        let before = queue.rig.broker.local.partitions.traffic().bytes_in;
+        for first in 0..2 {
+            (0..members).for_each(|member| accept(&mut queue, 2 * member + first));
+        }
+        assert_eq!(queue.describe(), format!("start={} lag=0 locked=0 dead=0", 2 * members));
+        queue.rig.broker.local.partitions.traffic().bytes_in - before
+    };
+    let (few, many) = (stored_bytes(100), stored_bytes(1_000));
+    assert!(many <= 10 * few, "{few} and {many} bytes");
+}

@@ -131,3 +131,17 @@ fn the_state_ends_with_its_group_or_its_topic() {
         assert_eq!(queue.restart().rig.broker.listed_progress().count(), 0);
     }
 }
+
+#[test]
+fn a_group_gets_the_new_records_at_offsets_that_the_log_had_lost() {
+    let mut queue = Queue::new(&[]);
+    queue.produce(2);
+    queue.fetch("a", 9);
+    // The group has finished records up to offset 5, which the next leader lacks.
+    let key = super::super::Key::new(queue.rig.view().cluster.log_of("jobs", 0).expect("created"), &"g".into());
+    queue.rig.broker.local.share_mut(&key).and_then(|share| share.window.as_mut()).expect("loaded").skip_to(5);
+    queue.acknowledge("a", (0, 0), Accept);
+    queue = queue.restart();
+    queue.produce(6);
+    assert_eq!(queue.fetch("a", 9), [(1, 1, 2), (2, 7, 1)]);
+}
