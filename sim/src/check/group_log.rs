@@ -93,6 +93,7 @@ impl GroupHistory {
     ) -> Result<(), Breach> {
         let (mut classic, mut consumer, mut all_logged) = (Vec::new(), Vec::new(), Vec::new());
         for log in logs {
+            log.shares.verdict()?;
             log.pending.verdict()?;
             let (mut recorded, mut logged) = (Recorded::default(), Logged::default());
             for (batch, of_streams) in &log.batches {
@@ -145,6 +146,7 @@ pub(crate) struct GroupLog {
     next: Index,
     /// The groups that follow from the records so far.
     groups: Groups,
+    shares: super::share_log::ShareLog,
     /// The records, by batch.
     batches: Vec<(Vec<Record>, Vec<StreamsRecord>)>,
     pending: Pending,
@@ -152,7 +154,14 @@ pub(crate) struct GroupLog {
 
 impl GroupLog {
     pub(crate) fn new(log_id: LogId) -> GroupLog {
-        GroupLog { log_id, next: Index(2), groups: Groups::default(), batches: Vec::new(), pending: Pending::default() }
+        GroupLog {
+            log_id,
+            next: Index(2),
+            groups: Groups::default(),
+            shares: Default::default(),
+            batches: Vec::new(),
+            pending: Pending::default(),
+        }
     }
 
     /// Reads the entries up to `commit`, as far as a disk has them.
@@ -167,6 +176,7 @@ impl GroupLog {
                 let (mut records, mut of_streams) = (Vec::new(), Vec::new());
                 for record in Records::new(&batch[BatchHeader::SIZE..], header.record_count) {
                     let record = record.expect("the CRC of its batch is good");
+                    self.shares.record(record.key.unwrap_or_default(), record.value);
                     let (key, value) = (record.key.unwrap_or_default().to_vec(), record.value.map(<[u8]>::to_vec));
                     let record = CoordinatorRecord { key, value };
                     records.extend(Record::decode(&record));

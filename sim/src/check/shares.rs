@@ -44,6 +44,8 @@ struct RecordHistory {
     acceptances: u32,
     rejections: u32,
     finished_at: Option<u64>,
+    /// When a broker confirmed the verdict of a member that had lost the record. That is right only for a finished record.
+    overruled_at: Option<u64>,
     /// Whether a dead letter has a copy of it.
     has_letter: bool,
 }
@@ -83,6 +85,10 @@ impl ShareHistory {
     /// The broker has confirmed a verdict.
     pub(crate) fn confirmed(&mut self, now: u64, asked: Asked, place: Place, verdict: Verdict) {
         let record = self.records.entry(place).or_default();
+        let own = record.deliveries.iter().rfind(|one| one.asked.session == asked.session).map_or(0, |one| one.count);
+        if record.deliveries.iter().any(|other| other.count > own && other.got_at <= asked.at) {
+            record.overruled_at.get_or_insert(now);
+        }
         match verdict {
             Verdict::Gap | Verdict::Accept | Verdict::Reject => _ = record.finished_at.get_or_insert(now),
             Verdict::Release => {}
@@ -124,6 +130,10 @@ impl ShareHistory {
         if let Some(at) = record.finished_at.filter(|at| *at <= asked.at) {
             let what = format!("offset {offset} of {key:?} came again after its confirmation at {at} us");
             return breach("share-again", format!("An accepted or rejected record is finished, but {what}."));
+        }
+        if let Some(at) = record.overruled_at.filter(|at| *at <= asked.at) {
+            let what = format!("a former holder of offset {offset} of {key:?} got a confirmation at {at} us");
+            return breach("share-lock", format!("Only its holder acknowledges an unfinished record, but {what}."));
         }
         let clashes =
             |one: &Delivery| (one.count == count && count < self.limit) || (one.count > count && one.got_at <= asked.at);

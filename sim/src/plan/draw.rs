@@ -71,6 +71,11 @@ fn drill_or_ordinary(seed: u64) -> Plan {
         super::tiered::add(&mut plan);
         return plan;
     }
+    if let Some(drill) = super::drills::of_share_groups(seed) {
+        let mut plan = around(&drill, seed, Theme { is_duel: false, is_stale: false, is_brief: true });
+        super::tiered::add_sometimes(&mut plan);
+        return plan;
+    }
     let theme = Theme::of(seed);
     let mut dice = draw(seed, Stream::Swarm, &[0]);
     let brokers: &[u64] = match theme {

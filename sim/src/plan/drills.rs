@@ -9,6 +9,7 @@ mod compacted;
 mod damage;
 mod logs;
 mod members;
+mod shares;
 mod streams;
 mod tiered;
 mod transactions;
@@ -71,6 +72,12 @@ pub(super) fn of(seed: u64) -> Option<Plan> {
     let mut dice = draw(seed, Stream::Swarm, &[200]);
     let write = DRILLS.get(dice.index(PLACES))?;
     Some(written(seed, dice, *write))
+}
+
+/// The drill of share groups, for some of the seeds that have no other one.
+pub(super) fn of_share_groups(seed: u64) -> Option<Plan> {
+    let mut dice = draw(seed, Stream::Workload, &[221]);
+    dice.chance(1, 25).then(|| written(seed, dice, shares::busy_members))
 }
 
 /// The drill of tiered storage, for a seed that has no other one.

@@ -47,6 +47,7 @@ impl Session {
             let verdict = match (value.map(|value| value % 16), dice.below(16)) {
                 (None, _) => Verdict::Gap,
                 _ if is_final => Verdict::Accept,
+                (Some(2), 0..2) => Verdict::Release,
                 (Some(1), 2..) if renews => Verdict::Renew,
                 (Some(1 | 2), 2..) | (_, 2) => return true,
                 (Some(0), _) | (_, 0 | 3) => Verdict::Release,
