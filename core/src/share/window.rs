@@ -131,6 +131,11 @@ impl Window {
         self.available.len() == self.spans.len()
     }
 
+    /// Whether a stored count includes a delivery that the leader never sent. Only this window knows that.
+    pub(crate) fn has_unsent(&self) -> bool {
+        self.spans.values().any(|span| span.state == State::Unsent)
+    }
+
     /// When the next lock expires.
     pub(super) fn next_deadline(&self) -> Option<Instant> {
         self.deadlines.first().map(|(until, _)| *until).filter(|_| !self.mutant.is(Mutant::LocksNeverExpire))

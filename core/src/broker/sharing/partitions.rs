@@ -50,7 +50,9 @@ impl Broker {
     /// A member begins to fetch a partition. The group may have been empty, so an administrator may have changed its offsets.
     pub(super) fn doubt_share(&mut self, key: &Key) {
         match self.local.share_mut(key).filter(|share| share.window.is_some() && !share.is_reading) {
-            Some(share) if share.is_at_rest() => self.drop_share(key, NOT_LEADER),
+            Some(share) if share.is_at_rest() && !share.window.as_ref().is_some_and(Window::has_unsent) => {
+                self.drop_share(key, NOT_LEADER)
+            }
             Some(share) => share.storage.is_in_doubt = true,
             None => {}
         }
