@@ -40,6 +40,7 @@ mod folders;
 mod group_lag;
 mod growth;
 mod healing;
+mod imports;
 mod intakes;
 mod joining;
 #[cfg(test)]

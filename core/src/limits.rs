@@ -196,6 +196,16 @@ pub const REMOTE_SWEEPS_MAX: usize = 4;
 pub const REMOTE_CACHE_BYTES_MAX: u64 = 128 * 1024 * 1024;
 /// Number of those objects, with the ones in the queue. At the bound, a consumer gets no records and asks again.
 pub const REMOTE_OBJECTS_CACHED_MAX: usize = 2_048;
+/// Batches that a broker takes of one request of an import: a few milliseconds of its main loop. The importer sends the rest again.
+pub const IMPORT_BATCHES_MAX: usize = 8_192;
+
+/// The highest end of an imported partition: nine years at a million records a second. The empty batches before such a start take
+/// 8 MB. A batch beyond it gets INVALID_RECORD.
+pub const IMPORT_OFFSET_MAX: i64 = 1 << 48;
+
+/// Milliseconds for which one request of a backup can pause the commits of transactions. Then the broker takes them again.
+pub const COMMIT_PAUSE_MS_MAX: u64 = 5_000;
+
 /// Bytes of one part of a snapshot. The follower asks for one part after the other.
 pub const SNAPSHOT_PART_BYTES_MAX: u32 = 1024 * 1024;
 /// Partitions that a broker copies by snapshot at the same time. Each has one part in progress, so these take at most 4 MiB.

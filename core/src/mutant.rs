@@ -362,6 +362,12 @@ catalogue! {
     TaskTwiceInProcess = 241,
     /// A member of a streams group gets its tasks only once, even if that answer is lost.
     LostTasksNotRepeated = 242,
+    /// A leader appends an imported batch whatever its offset is, so a repeated request writes it twice.
+    ImportRepeated = 250,
+    /// A leader acknowledges imported batches before they are committed.
+    ImportAckedBeforeCommit = 251,
+    /// A partition keeps the imported producers, so it takes a new producer with the same id for one of them.
+    ImportedProducersKept = 252,
     /// Local retention deletes segments that the remote store does not have yet.
     LocalDeletedBeforeUpload = 260,
     /// A leader commits a remote segment before the store has confirmed its objects.

@@ -1,7 +1,7 @@
 //! Checks that the repository follows the project's rules for code and documents, such as the maximum length of a file.
 //! `tests/src/tidy` implements each rule, with a test that shows that the rule detects a violation.
 
-use ottla_core::config::{BROKER_SETTINGS, SCHEMA_SETTINGS, TOPIC_SETTINGS};
+use ottla_core::config::{BROKER_SETTINGS, OWN_TOPIC_SETTINGS, SCHEMA_SETTINGS, TOPIC_SETTINGS};
 use ottla_tests::tidy::settings::{Documented, NAMED_ONLY, untrue};
 use ottla_tests::tidy::{
     Tree, advisories, book, circles, documented, expect_none, glossary, layers, limits, packages, readme, sources,
@@ -50,7 +50,8 @@ fn every_limit_has_a_test() {
 #[test]
 fn the_table_of_settings_is_true() {
     let brokers: Vec<Documented> = BROKER_SETTINGS.iter().map(Documented::from).collect();
-    let topics: Vec<Documented> = TOPIC_SETTINGS.iter().chain(&SCHEMA_SETTINGS).map(Documented::from).collect();
+    let topics: Vec<Documented> =
+        TOPIC_SETTINGS.iter().chain(&SCHEMA_SETTINGS).chain(OWN_TOPIC_SETTINGS).map(Documented::from).collect();
     expect_none("settings", &untrue(&Tree::read(), &brokers, &topics, NAMED_ONLY));
 }
 

@@ -108,6 +108,9 @@ impl AlterJob {
             if *kind == GROUP {
                 super::dead_letter_settings::check(view, name, configs)?;
             }
+            if *kind == TOPIC {
+                super::import::check_alteration(view, name)?;
+            }
             if *kind == BROKER { check_node(view, name, configs) } else { Ok(()) }
         });
         let denials = || Notes::sort_out(verdicts).1;

@@ -6,6 +6,7 @@
 //! The behaviour follows KIP-554. Tests compare with the recorded answers of a real Kafka: the cases `scram-*` in `tests/golden`.
 
 use super::alter_configs::tell;
+use super::backup::{STORED, stored_credential};
 use super::{Plan, View};
 use crate::controller::{ControllerResponse, Refusal};
 use crate::limits::ACCESS_NAME_BYTES_MAX;
@@ -52,7 +53,8 @@ fn edit(view: &View<'_>, user: &str, (mechanism, upsertion): Asked<'_>) -> Resul
         return unacceptable("Username must not be empty");
     }
     let unknown = || Refusal::new(ErrorCode::UnsupportedSaslMechanism, "Unknown SCRAM mechanism");
-    let mechanism = ScramMechanism::of_code(mechanism).ok_or_else(unknown)?;
+    let is_stored = upsertion.is_some() && mechanism & STORED != 0;
+    let mechanism = ScramMechanism::of_code(if is_stored { mechanism ^ STORED } else { mechanism }).ok_or_else(unknown)?;
     let Some(new) = upsertion else {
         let edit = AccessEdit::SetCredential(user.to_owned(), mechanism, None);
         let missing = || Refusal::new(ErrorCode::ResourceNotFound, "Attempt to delete a user credential that does not exist");
@@ -65,7 +67,11 @@ fn edit(view: &View<'_>, user: &str, (mechanism, upsertion): Asked<'_>) -> Resul
     } else if user.len().max(new.salt.len()).max(new.salted_password.len()) > ACCESS_NAME_BYTES_MAX {
         unacceptable(&format!("A name, a salt or a salted password has at most {ACCESS_NAME_BYTES_MAX} bytes."))
     } else {
-        let credential = ScramCredential::new(mechanism, &new.salted_password, &new.salt, new.iterations);
+        let credential = if is_stored {
+            stored_credential(view, mechanism, new)?
+        } else {
+            ScramCredential::new(mechanism, &new.salted_password, &new.salt, new.iterations)
+        };
         Ok(AccessEdit::SetCredential(user.to_owned(), mechanism, Some(credential)))
     }
 }

@@ -5,6 +5,7 @@
 
 use super::Ask;
 use super::conditional::{CONDITIONAL_CLIENT_ID, take_condition};
+use super::import::{self, IMPORT_CLIENT_ID};
 use crate::limits::{DECOMPRESSED_BYTES_MAX, DECOMPRESSED_BYTES_PER_REQUEST_MAX, PINNED_BATCH_BYTES_MIN, PINNED_FRAME_BYTES_MAX};
 use crate::protocol::messages::produce::ProduceRequest;
 use crate::protocol::{DecodeError, Reader, RequestHeader};
@@ -16,6 +17,9 @@ use core::ops::Range;
 pub(super) fn decode(header: &RequestHeader, frame: Bytes, mut reader: Reader) -> Result<Ask, DecodeError> {
     let request = ProduceRequest::decode(&mut reader, header.api_version)?;
     drop(reader);
+    if header.client_id.as_deref() == Some(IMPORT_CLIENT_ID.as_bytes()) {
+        return Ok(import::split(request));
+    }
     Ok(split(frame, request, header, DECOMPRESSED_BYTES_PER_REQUEST_MAX))
 }
 

@@ -9,7 +9,7 @@
 
 use super::Notes;
 use super::{Plan, View};
-use crate::config::{BrokerLayers, Source, described_settings, resource_value};
+use crate::config::{BrokerLayers, IMPORT_SETTING, Source, described_settings, resource_value};
 use crate::controller::{ControllerRequest, ControllerResponse, CreatedTopic, NewTopic, Refusal};
 use crate::ids::BrokerId;
 use crate::protocol::Text;
@@ -23,7 +23,11 @@ use crate::sorted::SortedSet;
 pub fn plan(view: &View<'_>, request: &CreateTopicsRequest) -> Plan<CreateTopicsResponse> {
     let (allowed, notes) = Notes::sort_out(request.topics.iter().map(|topic| {
         let allowed = view.allow_or_on_cluster(Operation::Create, ResourceType::Topic, &topic.name);
-        allowed.map(|()| topic).map_err(|error| Refusal::new(error, "Authorization failed."))
+        allowed.map_err(|error| Refusal::new(error, "Authorization failed."))?;
+        if topic.configs.iter().any(|config| config.name == IMPORT_SETTING) {
+            super::import::check_creation(view, &topic.name)?;
+        }
+        Ok(topic)
     }));
     let topics = allowed
         .into_iter()

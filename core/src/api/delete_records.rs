@@ -127,7 +127,7 @@ fn decide(view: &View<'_>, topic: &str, asked: &request::Partitions, late: &Sort
         return Err(ErrorCode::InvalidTopicException);
     }
     let (partition, raft) = view.leader_replica(log_id, -1)?;
-    if !partition.settings().cleanup_policy.delete {
+    if !partition.settings().cleanup_policy.delete && !partition.is_importing() {
         return Err(ErrorCode::PolicyViolation);
     }
     if !raft.is_serving() {

@@ -97,6 +97,7 @@ impl Ask {
             Ask::AtOnce(_)
             | Ask::Coordinators(_)
             | Ask::Produce { .. }
+            | Ask::Import(_)
             | Ask::Fetch(_)
             | Ask::ShareFetch(_)
             | Ask::ShareAcknowledge(_)

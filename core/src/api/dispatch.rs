@@ -88,6 +88,8 @@ macro_rules! serve {
                 batches: Vec<Result<$crate::record::CheckedBatch, $crate::record::BatchFault>>,
             },
             $($wait($crate::protocol::messages::$wait_file::Request),)*
+            /// A Produce request whose batches keep their offsets.
+            Import(Box<super::import::ImportRequest>),
             /// The broker answers it from what it knows.
             AtOnce(AtOnce),
             /// The controller decides it.

@@ -37,3 +37,13 @@ pub(crate) fn respond(view: &View<'_>, _request: &EndTxnRequest, answers: Answer
     };
     EndTxnResponse { throttle_time_ms: 0, error_code: error.code(), producer_id: producer.id, producer_epoch: producer.epoch }
 }
+
+/// The answer to a commit while a backup has paused them. The client sends it again.
+pub(crate) fn paused() -> EndTxnResponse {
+    EndTxnResponse {
+        throttle_time_ms: 0,
+        error_code: ErrorCode::ConcurrentTransactions.code(),
+        producer_id: -1,
+        producer_epoch: -1,
+    }
+}

@@ -181,6 +181,22 @@ impl View<'_> {
         }
     }
 
+    /// Checks that the client is a super user. Without an authorizer, each client is one.
+    pub(crate) fn require_super_user(&self) -> Result<(), Refusal> {
+        if self.has_authorizer() { self.require_listed_super_user() } else { Ok(()) }
+    }
+
+    /// Checks that `super.users` names the client, and tells the audit log of a denial.
+    pub(crate) fn require_listed_super_user(&self) -> Result<(), Refusal> {
+        let identity = self.identity();
+        let principal = Identity::principal_of(identity.as_deref());
+        if self.gate.settings.super_users.iter().any(|user| user == principal) {
+            return Ok(());
+        }
+        self.audit_decision(Operation::All, ResourceType::Cluster, CLUSTER_NAME, Decision::NoAclAllows);
+        Err(Refusal::new(ErrorCode::ClusterAuthorizationFailed, "This needs a user that super.users names."))
+    }
+
     /// Whether the client may do an operation. The audit log does not hear of it: this is for listings.
     #[must_use]
     pub fn may(&self, operation: Operation, kind: ResourceType, name: &str) -> bool {

@@ -41,6 +41,7 @@ pub(crate) mod alter_replica_log_dirs;
 pub(crate) mod alter_share_group_offsets;
 pub(crate) mod alter_user_scram_credentials;
 pub(crate) mod api_versions;
+pub mod backup;
 mod batches;
 pub mod conditional;
 pub(crate) mod consumer_group_describe;
@@ -83,6 +84,7 @@ pub(crate) mod get_telemetry_subscriptions;
 #[cfg(test)]
 mod groups_tests;
 pub(crate) mod heartbeat;
+pub mod import;
 pub(crate) mod in_sync;
 pub(crate) mod incremental_alter_configs;
 pub(crate) mod init_producer_id;

@@ -238,6 +238,9 @@ fn judge(
     let (partition, raft) = view.leader_replica(log_id, -1).map_err(|error| {
         Outcome::failed(if acks == Acks::All && view.lacks_replicas(log_id) { ErrorCode::NotEnoughReplicas } else { error })
     })?;
+    if partition.is_importing() {
+        return Err(super::import::refuse_producer());
+    }
     if acks == Acks::All && view.in_sync(raft).len() < partition.replicas_min() {
         return Err(Outcome::failed(ErrorCode::NotEnoughReplicas));
     }
@@ -277,6 +280,17 @@ fn check_schema_verdict(batch: &CheckedBatch, rule: SchemaRule, log_start: Offse
 }
 
 impl ProduceJob {
+    /// The job of an import, in which every partition of the request waits for a commit.
+    pub(super) fn of_import(request: &ProduceRequest) -> ProduceJob {
+        let part = |topic, index| Part { topic, index, log_id: None, log_append_time_ms: -1, outcome: None };
+        let topics = request.topic_data.iter();
+        let parts =
+            topics.clone().enumerate().flat_map(|(at, topic)| topic.partition_data.iter().map(move |data| part(at, data.index)));
+        let (topics, parts): (_, Vec<Part>) =
+            (topics.map(|topic| (topic.name.clone(), topic.topic_id)).collect(), parts.collect());
+        ProduceJob { acks: Acks::All, topics, unsettled: parts.len(), parts }
+    }
+
     /// The logs of the partitions it names, as far as there are such partitions.
     pub fn logs(&self) -> impl Iterator<Item = LogId> {
         self.parts.iter().filter_map(|part| part.log_id)

@@ -1,4 +1,4 @@
-//! Appends records to logs: Produce requests and coordinators both call [`Broker::append`], and nothing else appends records.
+//! Appends records to logs: Produce requests and coordinators both call [`Broker::append`], and only imports (`imports.rs`) don't.
 //!
 //! A partition collects batches until the broker's main loop hands them to Raft together, for replication. The request or
 //! coordinator that appended a batch gets exactly one result, through `Broker::told`: the batch was written, was committed, or
@@ -113,7 +113,7 @@ impl Broker {
     }
 
     /// The proposal of judged batches was refused: they are in no log.
-    fn forget_unproposed(&mut self, log_id: LogId) {
+    pub(super) fn forget_unproposed(&mut self, log_id: LogId) {
         let Some(raft) = self.local.replicas.group(log_id) else { return };
         let next = Index(raft.last_proposed().0 + 1);
         if let Some(producers) = self.local.partitions.producers_mut(log_id) {
@@ -122,7 +122,7 @@ impl Broker {
     }
 
     /// Repeated batches wait for the entries they repeat. Those that need not wait are answered.
-    fn await_repeated(&mut self, now: Now, log_id: LogId, repeated: Vec<(Appended, Acks)>, out: &mut Outputs) {
+    pub(super) fn await_repeated(&mut self, now: Now, log_id: LogId, repeated: Vec<(Appended, Acks)>, out: &mut Outputs) {
         if repeated.is_empty() {
             return;
         }

@@ -199,7 +199,7 @@ impl Broker {
 
     /// The entry that the leader of a compacted partition should propose now, if any.
     fn due_compaction(&self, partition: &Partition, raft: &RaftGroup, now_ms: i64) -> Option<Proposal> {
-        if raft.is_compacting() || self.waits_for_copy(raft) {
+        if raft.is_compacting() || partition.is_importing() || self.waits_for_copy(raft) {
             return None;
         }
         let (settings, log) = (partition.settings(), raft.log());

@@ -40,12 +40,14 @@ macro_rules! kinds {
             damaged: SortedSet<LogId>,
             /// The askers that wait for a marker in a coordinator's log, by log and number of the write.
             pub(super) markers: SortedMap<(LogId, u64), Asker>,
+            /// Until then, a backup has paused the commits of transactions.
+            pub(super) commits_paused_until: Instant,
         }
 
         impl Coordinators {
             pub(super) fn new(mutant: Mutant) -> Coordinators {
-                let (candidates, damaged, markers) = Default::default();
-                Coordinators { $($(#[$only])* $field: OfKind::new(mutant),)* candidates, damaged, markers }
+                let (candidates, damaged, markers, commits_paused_until) = Default::default();
+                Coordinators { $($(#[$only])* $field: OfKind::new(mutant),)* candidates, damaged, markers, commits_paused_until }
             }
 
             /// When a timer of a coordinator is due.

@@ -258,6 +258,7 @@ impl Broker {
                 let partition = self.local.partitions.add(Partition::new(place, log_id, label, factor, settings, rules));
                 partition.factor = factor;
                 let rules = *partition.rules();
+                self.note_import(log_id);
                 self.note_intake(topic, &rules);
             }
             ClusterChange::ReplicaRemoved { log_id } => {
@@ -311,6 +312,7 @@ impl Broker {
                 let segment_ms = settings.segment_ms;
                 partition.set_settings(settings);
                 let (topic, rules) = (partition.topic, *partition.rules());
+                self.note_import(log_id);
                 self.note_intake(topic, &rules);
                 self.local.replicas.set_segment_bytes(log_id, segment_bytes);
                 self.local.replicas.set_segment_ms(log_id, segment_ms);

@@ -8,6 +8,7 @@ use super::parking::Parked;
 use super::told::Told;
 use super::verification::Writes;
 use super::work::Work;
+use crate::api::backup::BackupOrder;
 use crate::api::damage::DamageOrder;
 use crate::api::fetch::Patience;
 use crate::api::produce::{self, ProduceJob};
@@ -59,6 +60,7 @@ impl Broker {
             Ask::Produce { request, batches } => {
                 self.produce(now, reply, header.client_id.as_deref(), request, batches, &SortedMap::new(), out);
             }
+            Ask::Import(import) => self.import(now, reply, *import, out),
             Ask::Fetch(request) => self.fetch(now, reply, request, out),
             Ask::ShareFetch(request) => {
                 self.share_request(now, reply, share_fetch::read(&self.local.view_of(now, reply), request), out)
@@ -76,9 +78,18 @@ impl Broker {
             Ask::AtOnce(AtOnce::DescribeConfigs(request)) if let Some(order) = DamageOrder::of(&request) => {
                 reply.answer(&self.answer_damage_order(now, reply, &order, &folders), out);
             }
+            Ask::AtOnce(AtOnce::DescribeConfigs(request)) if let Some(order) = BackupOrder::of(&request) => {
+                reply.answer(&self.answer_backup_order(now, reply, order), out);
+            }
             Ask::AtOnce(request) => request.answer(&View { folders: &folders, ..self.local.view_for(now, reply) }, reply, out),
             Ask::Controller(job) => self.ask_controller(now, reply, address, job, out),
             Ask::WriteTxnMarkers(request) => self.write_markers(now, reply, &request, out),
+            Ask::Coordinators(job)
+                if now.monotonic < self.coordinators.commits_paused_until
+                    && matches!(&*job, CoordinatorJob::EndTxn(end) if end.committed) =>
+            {
+                reply.answer(&crate::api::end_txn::paused(), out);
+            }
             Ask::Coordinators(job) => {
                 let client =
                     Client { version, id: header.client_id, address, requester: self.local.view_of(now, reply).requester() };

@@ -46,7 +46,7 @@ impl Broker {
                 continue;
             }
             let (settings, log) = (partition.settings(), raft.log());
-            let is_limited = settings.cleanup_policy.delete;
+            let is_limited = settings.cleanup_policy.delete && !partition.is_importing();
             let (ms, bytes) = if is_limited { (settings.retention_ms, settings.retention_bytes) } else { (-1, -1) };
             let mutant = self.config.mutant;
             let end =

@@ -26,6 +26,9 @@ impl Broker {
     pub(super) fn write_marker(&mut self, now: Now, log_id: LogId, marker: EndMarker, asker: Asker, out: &mut Outputs) {
         let batch = marker.to_batch(self.marker_time(log_id, marker.producer_id, &asker));
         self.verification.transaction_ended(log_id, marker.producer_id);
+        if self.local.partitions.get(log_id).is_some_and(|partition| partition.is_importing()) {
+            return self.skip_marker(now, log_id, marker.producer_id, asker, out);
+        }
         self.propose_now(now, log_id, out);
         match self.tell_coordinator(log_id, &marker, &batch, asker) {
             Ok(asker) => {

@@ -35,12 +35,17 @@ pub use stores::{is_of_trust_store, store_setting, store_values};
 pub(crate) use tiered::{check_tiering, has_tiered_storage};
 pub(crate) use topic_settings::TierSettings;
 pub use topic_settings::{CleanupPolicy, CompressionType, TimestampType, TopicSettings, check_overrides};
-pub use topic_table::{SCHEMA_SETTINGS, TOPIC_SETTINGS, described_settings};
+pub use topic_table::{IMPORT_SETTING, OWN_TOPIC_SETTINGS, SCHEMA_SETTINGS, TOPIC_SETTINGS, described_settings};
 
 /// A topic setting by name.
 #[must_use]
 pub fn topic_setting(name: &str) -> Option<&'static Setting> {
-    TOPIC_SETTINGS.iter().chain(&SCHEMA_SETTINGS).chain(&DEAD_LETTER_TOPIC_SETTINGS).find(|setting| setting.name == name)
+    TOPIC_SETTINGS
+        .iter()
+        .chain(&SCHEMA_SETTINGS)
+        .chain(&DEAD_LETTER_TOPIC_SETTINGS)
+        .chain(OWN_TOPIC_SETTINGS)
+        .find(|setting| setting.name == name)
 }
 
 /// The broker setting whose name is most similar to a mistyped one, see [`nearest_setting`].

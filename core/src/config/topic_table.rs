@@ -65,9 +65,22 @@ pub static SCHEMA_SETTINGS: [Setting; 4] = [
     rw("confluent.value.subject.name.strategy", Text, SUBJECT_NAMINGS[0]).one_of(SUBJECT_NAMINGS).used("The subjects in which the broker looks for a value's schema id: TOPIC-value, any subject, or any subject that begins with TOPIC-."),
 ];
 
+/// A topic with this setting is being imported (see `api/import.rs`).
+pub const IMPORT_SETTING: &str = "ottla.import";
+
+/// Ottla's own topic settings. The broker describes them only for a topic that sets them.
+#[rustfmt::skip]
+pub static OWN_TOPIC_SETTINGS: &[Setting] = &[
+    rw(IMPORT_SETTING, Text, "").used("The source of a topic that is being restored or adopted. The topic refuses producers, and its retention and compaction pause. Only the commands set and remove it."),
+];
+
 /// The settings that the broker describes for a topic with these overrides.
 pub fn described_settings(overrides: &Values) -> impl Iterator<Item = &'static Setting> {
     TOPIC_SETTINGS.iter().chain(
-        SCHEMA_SETTINGS.iter().chain(&super::DEAD_LETTER_TOPIC_SETTINGS).filter(|setting| overrides.contains_key(setting.name)),
+        SCHEMA_SETTINGS
+            .iter()
+            .chain(&super::DEAD_LETTER_TOPIC_SETTINGS)
+            .chain(OWN_TOPIC_SETTINGS)
+            .filter(|setting| overrides.contains_key(setting.name)),
     )
 }

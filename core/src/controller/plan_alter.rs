@@ -14,7 +14,7 @@ use super::plan_tiering::check_tiered_topic;
 use super::request::{ConfigChange, ConfigTarget, Refusal, check_room};
 use super::state::{Change, ClusterState};
 use super::topic_name::check_topic_name;
-use crate::config::{ChangeFault, ConfigKind, Values, changed, values_bytes};
+use crate::config::{ChangeFault, ConfigKind, IMPORT_SETTING, Values, changed, values_bytes};
 use crate::ids::BrokerId;
 use crate::limits::{CONFIG_RESOURCES_MAX, CONFIG_VALUE_BYTES_MAX};
 use crate::protocol::ErrorCode;
@@ -75,6 +75,12 @@ fn plan_one(state: &ClusterState, change: &ConfigChange, me: BrokerId, file: &Va
         ChangeFault::Request(message) => Refusal::new(ErrorCode::InvalidRequest, message),
     })?;
     let edits = edits_of(current, &values);
+    // A client that replaces all settings would end an import without knowing of it.
+    let replaces = matches!(change.change, crate::config::Change::Replace(_));
+    if kind == ConfigKind::Topic && edits.iter().any(|(name, value)| name == IMPORT_SETTING && (value.is_some() || replaces)) {
+        let message = format!("Only a new topic can get {IMPORT_SETTING}, and only the end of its import removes it.");
+        return Err(Refusal::new(ErrorCode::InvalidConfig, message));
+    }
     if !edits.is_empty() && values_bytes(&values) > values_bytes(current) {
         check_room(state)?;
     }

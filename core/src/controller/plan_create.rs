@@ -13,11 +13,13 @@ use super::plan_tiering::check_tiered_topic;
 use super::request::{CreatedTopic, NewTopic, Refusal, TopicCreation, check_room};
 use super::state::{ClusterState, TopicState};
 use super::topic_name::{CLUSTER_METADATA, check_topic_name};
-use crate::config::{BrokerSettings, Values, check_overrides, check_sizes};
+use crate::config::{BrokerSettings, IMPORT_SETTING, Values, check_overrides, check_sizes};
 use crate::ids::{BrokerId, LogId, TopicId};
 use crate::limits::PARTITIONS_PER_REQUEST_MAX;
 use crate::protocol::ErrorCode;
 use crate::sorted::SortedMap;
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
 /// A checked topic that still needs its brokers.
 struct Checked {
@@ -69,7 +71,8 @@ pub(super) fn plan_create(
             }
             Ok(Verdict::Done(created)) => Ok(*created),
             Ok(Verdict::Go(checked)) => check_name_is_free(state, &topic.name).and_then(|()| check_room(state)).and_then(|()| {
-                let command = command_for(state, topic, checked, draw_id(), origin)?;
+                let id = restored_id(state, &checked.configs).unwrap_or_else(&mut draw_id);
+                let command = command_for(state, topic, checked, id, origin)?;
                 let created = created_by(&command);
                 if !validate_only {
                     let change = state.apply(&command);
@@ -101,6 +104,15 @@ pub(crate) fn check_new_topic(state: &ClusterState, topic: &NewTopic, settings: 
     check_name_is_free(state, &topic.name)?;
     check_room(state)?;
     command_for(state, topic, checked, TopicId::default(), RequestId::default()).map(drop)
+}
+
+/// The id that an import asks for with the last word `id=ID` of its setting, unless this cluster may have had that id before.
+fn restored_id(state: &ClusterState, configs: &Values) -> Option<TopicId> {
+    let (_, text) = configs.get(IMPORT_SETTING)?.rsplit_once(" id=")?;
+    let id = TopicId(u128::from_be_bytes(URL_SAFE_NO_PAD.decode(text).ok()?.try_into().ok()?));
+    let is_known = state.topic_by_id(id).is_some() || state.deleted(id).is_some() || state.has_forgotten_deletions();
+    // Kafka reserves 0 for no topic, and 1 for the metadata log.
+    (id.0 > 1 && !is_known).then_some(id)
 }
 
 /// A topic of the state, as CreateTopics tells it.

@@ -6,7 +6,7 @@
 
 use super::producer_window::ProducedBatch;
 use crate::ids::Index;
-use crate::record::{BatchHeader, EndMarker};
+use crate::record::{BatchHeader, EndMarker, is_import_end};
 
 /// An entry with a producer id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -41,10 +41,10 @@ impl ProducerEntry {
     /// From a batch and its header, whose offset is final. `None` if the batch changes no producer.
     #[must_use]
     pub fn of(index: Index, header: &BatchHeader, batch: &[u8]) -> Option<ProducerEntry> {
-        if header.producer_id < 0 {
+        if header.producer_id < 0 && !(header.is_private() && is_import_end(batch)) {
             return None;
         }
-        let kind = if header.is_control() {
+        let kind = if header.is_control() && !header.is_private() {
             let EndMarker { coordinator_epoch, is_commit, .. } = EndMarker::parse(batch)?;
             EntryKind::End { coordinator_epoch, is_commit }
         } else if header.is_transactional() {
@@ -54,6 +54,11 @@ impl ProducerEntry {
         };
         let batch = ProducedBatch::of(index, header);
         Some(ProducerEntry { producer_id: header.producer_id, epoch: header.producer_epoch, batch, kind })
+    }
+
+    /// Whether it is the end of an import, which has no producer. The partition forgets all its producers there.
+    pub(crate) fn is_import_end(&self) -> bool {
+        self.producer_id < 0
     }
 
     /// From a batch in the log.

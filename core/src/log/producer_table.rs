@@ -152,6 +152,10 @@ impl ProducerTable {
 
     /// Applies the next entry with a producer id, in the order of the log.
     pub fn apply(&mut self, entry: &ProducerEntry) {
+        if entry.is_import_end() {
+            (self.producers, self.open, self.time_ms) = (SortedMap::new(), SortedMap::new(), 0);
+            return;
+        }
         let producer = entry.producer_id;
         let is_marker = matches!(entry.kind, EntryKind::End { .. });
         if !is_marker {

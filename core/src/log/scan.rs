@@ -479,7 +479,7 @@ impl LogScan {
         }
         self.has_fillers |= batch.is_filler;
         let index = Index(self.log.last_index().0 + 1);
-        if batch.is_private {
+        if batch.is_private && !crate::record::is_import_end(bytes) {
             match private_payload(bytes) {
                 None => return Err("it is a private control batch of an unknown kind"),
                 Some((PrivateKind::Command, _)) if self.is_in_snapshot(index) => {}
@@ -495,7 +495,7 @@ impl LogScan {
                 }
                 Some((PrivateKind::Noop | PrivateKind::ConfChange, _)) => {}
             }
-        } else if batch.producer_id >= 0
+        } else if (batch.producer_id >= 0 || batch.is_private)
             // The producer state includes earlier ones.
             && index > self.producers_last
             && let Some(entry) = ProducerEntry::read(index, bytes)

@@ -14,7 +14,7 @@ use crate::ids::{LogId, Offset, Term, TopicId, TopicPartition};
 use crate::limits::ROUND_PROPOSE_BYTES_MAX;
 use crate::log::{Members, ProducerRules, ProducerTable, majority};
 use crate::mutant::Mutant;
-use crate::protocol::Text;
+use crate::protocol::{ErrorCode, Text};
 use crate::raft::{Proposed, RaftGroup};
 use crate::record::{CheckedBatch, Codec, TimestampKind, TopicRules};
 use crate::remote::Tier;
@@ -60,6 +60,7 @@ pub struct Partition {
     pub factor: usize,
     /// Of an internal topic: its last number of replicas, if that follows the size of the cluster (`broker/growth.rs`).
     pub(crate) growing_from: Option<u8>,
+    pub(crate) is_importing: bool,
     /// Appended batches whose askers wait.
     pub acks: AckQueue,
     /// Parked requests that wait for the next commit, mostly fetches.
@@ -93,6 +94,7 @@ impl Partition {
             label,
             factor,
             growing_from: None,
+            is_importing: false,
             acks: AckQueue::default(),
             fetchers: SortedSet::new(),
             shares: SortedMap::new(),
@@ -119,6 +121,12 @@ impl Partition {
     pub fn set_settings(&mut self, settings: Arc<TopicSettings>) {
         self.rules = rules_of(&settings);
         self.settings = settings;
+    }
+
+    /// Whether its topic is being imported. Then it takes no other batches, and its retention and compaction pause.
+    #[must_use]
+    pub fn is_importing(&self) -> bool {
+        self.is_importing
     }
 
     /// Those settings that decide about a batch.
@@ -181,6 +189,12 @@ impl Partition {
 
     /// Judges the batches of one proposal, whose first one gets `place` in `term`.
     pub fn judge(&mut self, taken: Vec<PendingBatch>, place: Proposed, term: Term, mutant: Mutant) -> Round {
+        if self.is_importing {
+            return Round {
+                refused: taken.iter().map(|pending| (pending.asker, ErrorCode::PolicyViolation)).collect(),
+                ..Round::default()
+            };
+        }
         Round::judge(taken, &mut self.producers, place, term, mutant)
     }
 

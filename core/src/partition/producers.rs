@@ -119,6 +119,8 @@ pub struct Producers {
     /// Each producer's newest delta.
     newest: SortedMap<i64, u64>,
     opening: usize,
+    /// Number of the first delta after the end of an import, or 0. Earlier entries say nothing about a producer.
+    after_import: u64,
     idle: IdleTimes,
 }
 
@@ -140,6 +142,7 @@ impl Producers {
             first: 0,
             newest: SortedMap::new(),
             opening: 0,
+            after_import: 0,
         }
     }
 
@@ -154,6 +157,7 @@ impl Producers {
     pub fn status(&self, producer: i64) -> Option<ProducerStatus> {
         match self.newest.get(&producer).and_then(|number| self.delta(*number)) {
             Some(delta) => Some(delta.after),
+            None if self.after_import > self.first => None,
             None => self.committed.get(producer).map(|window| *window.status()),
         }
     }
@@ -214,7 +218,7 @@ impl Producers {
             Some(delta.entry)
         });
         let batches = uncommitted.filter(|entry| !matches!(entry.kind, EntryKind::End { .. }));
-        let committed = self.committed.get(producer).into_iter();
+        let committed = self.committed.get(producer).filter(|_| self.after_import <= self.first).into_iter();
         let committed = committed.flat_map(|window| window.newest_first().map(|batch| (window.status().epoch, *batch)));
         batches.map(|entry| (entry.epoch, entry.batch)).chain(committed)
     }
@@ -251,9 +255,9 @@ impl Producers {
         newest.is_some_and(|batch| (0..since_ms).contains(&batch.timestamp_ms))
     }
 
-    /// A delta by its number, if it is not committed yet.
+    /// A delta by its number, if it is not committed yet, and no import has ended since.
     fn delta(&self, number: u64) -> Option<&Delta> {
-        self.deltas.get(usize::try_from(number.checked_sub(self.first)?).ok()?)
+        self.deltas.get(usize::try_from(number.checked_sub(self.first)?).ok()?).filter(|_| number >= self.after_import)
     }
 
     /// An entry with a producer id is in the log; its offset is final.
@@ -270,6 +274,22 @@ impl Producers {
         let delta = Delta { entry, after: before.after(&entry), before: self.newest.insert(entry.producer_id, number) };
         self.opening += usize::from(delta.opens_transaction());
         self.deltas.push_back(delta);
+        if entry.is_import_end() {
+            self.after_import = number + 1;
+        }
+    }
+
+    /// Appends an entry of an import. Its source has judged its sequence and its epoch.
+    pub(crate) fn import(&mut self, entry: ProducerEntry) -> Result<(), ErrorCode> {
+        if entry.is_import_end() && self.newest().any(|(_, status, _)| status.open_from.is_some()) {
+            return Err(ErrorCode::InvalidTxnState);
+        }
+        let is_open = self.status(entry.producer_id).is_some_and(|status| status.open_from.is_some());
+        if entry.kind == EntryKind::Transactional && !is_open && !self.committed.has_room(self.opening) {
+            return Err(ErrorCode::PolicyViolation);
+        }
+        self.append(entry);
+        Ok(())
     }
 
     /// Entries up to `index` are committed.
@@ -306,6 +326,9 @@ impl Producers {
     pub fn truncate(&mut self, index: Index) {
         while let Some(delta) = self.deltas.pop_back_if(|delta| delta.entry.batch.index >= index) {
             self.opening -= usize::from(delta.opens_transaction());
+            if delta.entry.is_import_end() {
+                self.after_import = delta.before.map_or(0, |before| before + 1);
+            }
             match delta.before.filter(|before| *before >= self.first) {
                 Some(before) => self.newest.insert(delta.entry.producer_id, before),
                 None => self.newest.remove(&delta.entry.producer_id),

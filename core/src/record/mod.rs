@@ -11,6 +11,7 @@
 //! | `schema_rule` | a topic's demand for registered schema ids, which connections check |
 //! | `intake` | the topics for which connections recompress batches or check schema ids |
 //! | `rewriting` | removes records from a batch, for compaction |
+//! | `imported` | batches that keep the offsets of another log |
 //! | `marker` | the control batch that ends a transaction |
 //! | `private` | Ottla's own batches, which take a raft index but no Kafka offset |
 //! | `scan` | checks the batches of a log, for recovery and tools |
@@ -23,6 +24,7 @@ mod builder;
 mod check;
 mod compression;
 mod filler;
+mod imported;
 mod intake;
 mod marker;
 mod private;
@@ -41,6 +43,8 @@ pub use builder::{BatchBuilder, Draft};
 pub use check::{BatchFault, CheckLimits, CheckedBatch, Recoded, RecordError, RecordFacts, check};
 pub use compression::{CompressionFault, compress, compress_at, decompress, decompress_body};
 pub(crate) use filler::{filler, shown_filler};
+pub(crate) use imported::check_imported;
+pub use imported::{ImportRun, import_end, is_import_end};
 pub use intake::{Intakes, TopicIntake};
 pub use marker::EndMarker;
 pub use private::{PrivateFault, PrivateKind, decode_private, encode_private, private_length};

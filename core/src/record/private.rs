@@ -12,7 +12,7 @@
 //! |---|---|---|
 //! | no-op | 0x4f00 | empty: raft's first entry of a term |
 //! | membership | 0x4f01 | raft's ConfChangeV2; reserved, and never written |
-//! | command | 0x4f02 | a command of the controller, or of tiered storage (see `log/remote_log.rs`) |
+//! | command | 0x4f02 | a command of the controller, or of tiered storage (see `log/remote_log.rs`); the end of an import (see `imported`) |
 //! | log start | 0x4f03 | the new log start offset: i64 (see `log/log_start.rs`) |
 //! | compact | 0x4f04 | how far the log is compacted (see `log/compact_command.rs`) |
 //!

@@ -10,8 +10,8 @@ use super::readme::manual;
 use super::tree::File;
 use super::{Findings, Tree};
 use ottla_core::config::{
-    BROKER_SETTINGS, DEAD_LETTER_GROUP_SETTINGS, DEAD_LETTER_TOPIC_SETTINGS, GROUP_SETTINGS, SCHEMA_SETTINGS, THROTTLE_SETTINGS,
-    TOPIC_SETTINGS,
+    BROKER_SETTINGS, DEAD_LETTER_GROUP_SETTINGS, DEAD_LETTER_TOPIC_SETTINGS, GROUP_SETTINGS, OWN_TOPIC_SETTINGS, SCHEMA_SETTINGS,
+    THROTTLE_SETTINGS, TOPIC_SETTINGS,
 };
 use ottla_core::protocol::{ApiKey, ErrorCode};
 use ottla_core::security::Operation;
@@ -49,6 +49,7 @@ pub fn unknown_names(tree: &Tree) -> Findings {
             .iter()
             .chain(&TOPIC_SETTINGS)
             .chain(&SCHEMA_SETTINGS)
+            .chain(OWN_TOPIC_SETTINGS)
             .chain(&THROTTLE_SETTINGS)
             .chain(&GROUP_SETTINGS)
             .chain(&DEAD_LETTER_GROUP_SETTINGS)

@@ -6,7 +6,7 @@ use crate::configuration::OWN_SETTINGS;
 use clap::Args;
 use ottla_core::config::{
     BROKER_SETTINGS, CLIENT_METRICS_SETTINGS, DEAD_LETTER_GROUP_SETTINGS, DEAD_LETTER_TOPIC_SETTINGS, GROUP_SETTINGS,
-    SCHEMA_SETTINGS, Setting, TOPIC_SETTINGS, nearest_setting,
+    OWN_TOPIC_SETTINGS, SCHEMA_SETTINGS, Setting, TOPIC_SETTINGS, nearest_setting,
 };
 use std::process::ExitCode;
 
@@ -46,6 +46,7 @@ fn explained(names: &[String]) -> Result<Report, String> {
         ("broker", &BROKER_SETTINGS),
         ("topic", &TOPIC_SETTINGS),
         ("topic", &SCHEMA_SETTINGS),
+        ("topic", OWN_TOPIC_SETTINGS),
         ("group", &GROUP_SETTINGS),
         ("group", &DEAD_LETTER_GROUP_SETTINGS),
         ("topic", &DEAD_LETTER_TOPIC_SETTINGS),
@@ -149,6 +150,7 @@ mod tests {
         let known = BROKER_SETTINGS.len()
             + TOPIC_SETTINGS.len()
             + SCHEMA_SETTINGS.len()
+            + OWN_TOPIC_SETTINGS.len()
             + GROUP_SETTINGS.len()
             + DEAD_LETTER_GROUP_SETTINGS.len()
             + DEAD_LETTER_TOPIC_SETTINGS.len()

@@ -58,7 +58,7 @@ impl Broker {
         let (log, remote, mutant) = (raft.log(), partition.remote().log, self.config.mutant);
         let (ms, bytes) = match partition.settings() {
             _ if mutant.is(Mutant::LocalLimitDeletesRemote) => (settings.local_ms, settings.local_bytes),
-            all if all.cleanup_policy.delete => (all.retention_ms, all.retention_bytes),
+            all if all.cleanup_policy.delete && !partition.is_importing() => (all.retention_ms, all.retention_bytes),
             _ => (-1, -1),
         };
         let total = remote.bytes().saturating_add(log.bytes_after(remote.end()));

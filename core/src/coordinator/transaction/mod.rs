@@ -51,6 +51,7 @@ pub use super::Producer;
 pub use ask::{Answer, Ask, Ending, Question};
 pub use end::{CLIENT_EPOCH_MAX, End};
 pub use listing::Filter;
+pub use record::decode as decode_record;
 pub use transaction::{NamedPartition, State, Transaction};
 pub use transactions::Transactions;
 pub use version::TransactionVersion;

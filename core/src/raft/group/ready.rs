@@ -244,14 +244,14 @@ impl RaftGroup {
                 if entry.data.is_empty() { encode_private(PrivateKind::Noop, log.log_end(), term, &[]) } else { entry.data };
             let batch = log.append(data.clone(), &mut writes);
             assert_eq!(batch.term, term, "an entry's term is in its batch: {} {index}", self.id);
-            if batch.is_private {
+            if batch.is_private && !crate::record::is_import_end(&data) {
                 match private_payload(&data) {
                     Some((PrivateKind::Command, payload)) => self.commands.push_back((index, payload)),
                     Some((PrivateKind::LogStart, payload)) => self.start_appended(index, &payload, round),
                     Some((PrivateKind::Compact, payload)) => self.compacting.appended(index, &payload),
                     Some((PrivateKind::Noop | PrivateKind::ConfChange, _)) | None => {}
                 }
-            } else if batch.producer_id >= 0 && !is_own {
+            } else if !is_own && (batch.producer_id >= 0 || batch.is_private) {
                 self.events.extend(ProducerEntry::read(index, &data).map(LogEvent::Replicated));
             }
         }
