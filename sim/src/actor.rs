@@ -9,6 +9,7 @@ use crate::check::breach::Breach;
 use crate::client::{self, Client, Shared};
 use crate::committed::Committed;
 use crate::idempotent::Idempotent;
+use crate::importer::Importer;
 use crate::member::{self, Member};
 use crate::plan::Prepared;
 use crate::registry::Registrar;
@@ -21,6 +22,7 @@ use ottla_plan::ClientKind;
 pub(crate) enum Actor {
     Client(Box<Client>),
     Idempotent(Box<Idempotent>),
+    Importer(Box<Importer>),
     Member(Box<Member>),
     Transactional(Box<Transactional>),
     Committed(Box<Committed>),
@@ -88,6 +90,7 @@ impl Actor {
                 let options = share_consumer::Options { group, topic, lock_us, limit, locks, reads_committed, is_last };
                 Actor::Share(Box::new(Worker::new(id, brokers, options, agenda)))
             }
+            ClientKind::Import {} => Actor::Importer(Box::new(Importer::new(brokers, agenda))),
             ClientKind::ReadCommitted {} => Actor::Committed(Box::new(Committed::new(id, brokers, agenda))),
             ClientKind::Registry { timeout_us } => {
                 let topic = plan.cast.schemas_topic.clone();
@@ -102,6 +105,7 @@ impl Actor {
         match self {
             Actor::Client(client) => client.next(shared, outcome),
             Actor::Idempotent(producer) => producer.next(shared, outcome),
+            Actor::Importer(importer) => importer.next(shared, outcome),
             Actor::Member(member) => member.next(shared, outcome),
             Actor::Transactional(producer) => producer.next(shared, outcome),
             Actor::Share(worker) => worker.next(shared, outcome),
@@ -121,6 +125,7 @@ impl Actor {
             Actor::Inspector(_, consumer) if shared.is_read => consumer.trouble(),
             Actor::Client(client) | Actor::Inspector(client, _) => client.trouble(),
             Actor::Idempotent(producer) => producer.trouble(),
+            Actor::Importer(importer) => importer.trouble(),
             Actor::Member(member) => member.trouble(),
             Actor::Transactional(producer) => producer.trouble(),
             Actor::Share(worker) => worker.trouble(),

@@ -6,6 +6,7 @@
 //! valid plan invalid, so `sim shrink` may remove any of them to minimize a failing test.
 
 use crate::agenda::Agenda;
+use crate::importer::IMPORTED_TOPIC;
 use crate::workload::TopicPlan;
 use ottla_core::security::SCHEMAS_TOPIC;
 use ottla_plan::time::{self, SECOND};
@@ -121,7 +122,7 @@ impl Cast {
             | ClientKind::Share { lock_us: us, .. }
             | ClientKind::Registry { timeout_us: us }
             | ClientKind::Member { rebalance_us: us, .. } => *us,
-            ClientKind::ReadCommitted {} | ClientKind::Admin {} | ClientKind::Tally {} => 0,
+            ClientKind::ReadCommitted {} | ClientKind::Admin {} | ClientKind::Import {} | ClientKind::Tally {} => 0,
         };
         let kind = |role: &Role| core::mem::discriminant(&role.kind);
         let clashes = |other: &Role| role.group().is_some() && other.group() == role.group() && kind(other) != kind(role);
@@ -136,6 +137,13 @@ impl Cast {
             Err("The previous release has no share groups.".into())
         } else if self.roles.iter().any(clashes) {
             Err("A group and a transactional id need different names.".into())
+        } else if let ClientKind::Import {} = role.kind {
+            let is_taken =
+                plan.topics.iter().any(|it| it.name == IMPORTED_TOPIC) || self.roles.iter().any(|it| it.kind == role.kind);
+            let is_possible = !is_taken && plan.brokers() >= 3 && !plan.is(Setting::Outdated);
+            is_possible
+                .then_some(())
+                .ok_or(format!("An importer needs three brokers that are not outdated, and `{IMPORTED_TOPIC}` for itself."))
         } else if let ClientKind::Registry { .. } = role.kind {
             self.check_schemas_topic()
         } else if matches!(&role.kind, ClientKind::Member { topics, .. } if topics.iter().any(|name| name == SCHEMAS_TOPIC)) {
@@ -202,7 +210,13 @@ impl Cast {
     /// Number of clients that may write records.
     pub(crate) fn producers(&self) -> usize {
         let writes = |role: &&Role| {
-            matches!(role.kind, ClientKind::Plain { .. } | ClientKind::Idempotent { .. } | ClientKind::Transactional { .. })
+            matches!(
+                role.kind,
+                ClientKind::Plain { .. }
+                    | ClientKind::Idempotent { .. }
+                    | ClientKind::Import {}
+                    | ClientKind::Transactional { .. }
+            )
         };
         self.roles.iter().filter(writes).count() + self.registries()
     }

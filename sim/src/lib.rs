@@ -34,6 +34,7 @@ pub mod disk;
 pub mod files;
 mod hearing;
 mod idempotent;
+mod importer;
 mod leaders;
 mod lives;
 mod look;

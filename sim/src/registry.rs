@@ -11,7 +11,7 @@
 //! This file takes the place of `bin/web/src/registry/store.rs`, which has the binary's threads, clock and connections.
 
 mod rest;
-mod topic;
+pub(crate) mod topic;
 
 use self::rest::Decided;
 use self::topic::{Leader, News, Topic};

@@ -174,6 +174,12 @@ counters! {
     share_groups_audited,
     /// Conditional appends without a known outcome.
     conditions_unknown,
+    /// Acknowledged requests of importers.
+    import_runs,
+    /// Imported topics that took a producer's records before the faults ended.
+    imports_ended_under_faults,
+    /// Imported topics that the checks compared with their source.
+    imports_compared,
     /// Writes of schema registries that got no acknowledgement, and that the registry then found in the log.
     schema_writes_found,
     /// Writes whose offset another registry took, so that the registry decided again.

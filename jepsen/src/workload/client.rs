@@ -220,6 +220,7 @@ impl<'a> Client<'a> {
             | OperationKind::DeleteSubject { .. }
             | OperationKind::Reread {} => skip("only the simulator plays a schema registry"),
             OperationKind::Work { .. } => skip("only the simulator plays the share consumers of a plan"),
+            OperationKind::Copy { .. } => skip("only the simulator plays an importer"),
         }
     }
 

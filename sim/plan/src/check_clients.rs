@@ -57,7 +57,7 @@ pub(crate) fn check_client(kind: &ClientKind, earlier: &[Client]) -> Result<(), 
             name("group", group)?;
             at_least("session", *session_us, SESSION_US_MIN).and(at_least("rebalance", *rebalance_us, *session_us))
         }
-        ClientKind::ReadCommitted {} | ClientKind::Admin {} | ClientKind::Tally {} => Ok(()),
+        ClientKind::ReadCommitted {} | ClientKind::Admin {} | ClientKind::Import {} | ClientKind::Tally {} => Ok(()),
     }
 }
 

@@ -67,6 +67,8 @@ statements! {
             has_old_protocol: bool as Flag "old-protocol" = "no",
         }
         ReadCommitted "read-committed" "a consumer of committed records, without a group" {}
+        /// It creates the topic `_imported`. Only the simulator has this client.
+        Import "import" "a program that imports a log with its offsets" {}
         Admin "admin" "an operator who changes the cluster" {}
         /// Only the simulator has the tally.
         Tally "tally" "a client of the tally, a small coordinator for tests" {}

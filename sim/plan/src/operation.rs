@@ -256,6 +256,9 @@ statements! {
         Work "work" "fetches and acknowledges records for {for}" {
             us: u64 as Time "for" = "1s",
         }
+        Copy "copy" "imports {batches} more batches" {
+            batches: u64 as Number "batches" = "1",
+        }
     }
 }
 
@@ -291,6 +294,7 @@ impl OperationKind {
             | Self::ReplaceBroker { .. }
             | Self::Upgrade { .. }
             | Self::Finalize {} => &["admin"],
+            Self::Copy { .. } => &["import"],
             Self::Count { .. } => &["tally"],
             Self::Work { .. } => &["share"],
             Self::Register { .. } | Self::DeleteVersion { .. } | Self::DeleteSubject { .. } | Self::Reread {} => &["registry"],

@@ -138,7 +138,9 @@ pub(crate) fn check_reply(watch: &Watch, node: usize, disks: &[&SimDisk], note: 
                 ),
             );
         }
-        let holders = durable_holders(watch, disks, &label, Offset(answer.base_offset), batch.crc);
+        // The answer to an import has the offset after its last batch.
+        let offset = Offset(answer.base_offset - i64::from(label == crate::importer::IMPORTED_LABEL));
+        let holders = durable_holders(watch, disks, &label, offset, batch.crc);
         // An answer may leave after its replica has moved away.
         let log_id =
             (0..disks.len()).find_map(|at| watch.mirror(at).logs().find(|log_id| disks[at].label(*log_id) == Some(&label)));

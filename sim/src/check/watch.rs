@@ -108,6 +108,7 @@ pub(crate) struct Watch {
     /// Logs of deleted topics. Their durable entries no longer bind.
     pub(super) removed: SortedSet<LogId>,
     /// Logs with the records of groups. The offsets of a transaction have its producer, but no sequence of their own.
+    /// The imported log is here too, because its sequences have gaps.
     pub(super) of_groups: SortedSet<LogId>,
     pub(super) compacted: SortedSet<LogId>,
     /// Logs in which a story destroys every copy of a record. Only that story judges them.
@@ -161,7 +162,7 @@ impl Watch {
     pub(crate) fn log_created(&mut self, log_id: LogId, label: &str) {
         self.labels.entry(log_id).or_insert_with(|| label.into());
         self.fronts.log_created(log_id, label);
-        if label.starts_with("__consumer_offsets-") {
+        if label.starts_with("__consumer_offsets-") || label == crate::importer::IMPORTED_LABEL {
             self.of_groups.insert(log_id);
         }
     }

@@ -102,6 +102,7 @@ fn drill_or_ordinary(seed: u64) -> Plan {
     shorten_lag_time(&mut plan);
     super::tiered::add_sometimes(&mut plan);
     operations::add_streams(&mut plan);
+    operations::add_importer(&mut plan);
     plan
 }
 

@@ -5,10 +5,13 @@
 //! that a consumer group has several generations in a run. Times are whole milliseconds, so that a person can read them.
 
 mod groups;
+mod importer;
 mod operator;
 mod producers;
 mod registries;
 mod workers;
+
+pub(super) use importer::add_importer;
 
 use super::SECOND;
 use super::topics::Changes;

@@ -33,7 +33,7 @@ enum Doing {
 
 /// The result of a request, for the registry.
 #[derive(Debug)]
-pub(super) enum News {
+pub(crate) enum News {
     /// The registry has to ask again.
     Nothing,
     /// The end of the committed records.
@@ -45,14 +45,14 @@ pub(super) enum News {
 
 /// The broker that leads the topic, as far as the registry knows.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Leader {
-    broker: usize,
-    id: TopicId,
+pub(crate) struct Leader {
+    pub(crate) broker: usize,
+    pub(crate) id: TopicId,
 }
 
 /// A client for `_schemas`, with one request at a time.
 #[derive(Debug)]
-pub(super) struct Topic {
+pub(crate) struct Topic {
     plan: TopicPlan,
     brokers: usize,
     timeout_us: u64,
@@ -65,12 +65,12 @@ pub(super) struct Topic {
     failures: u32,
     must_pause: bool,
     /// The last failed request, for the report of a liveness failure.
-    pub(super) last_trouble: String,
+    pub(crate) last_trouble: String,
 }
 
 impl Topic {
     /// Without a line in the plan, the topic is like the real one.
-    pub(super) fn new(plan: Option<TopicPlan>, brokers: usize, timeout_us: u64) -> Topic {
+    pub(crate) fn new(plan: Option<TopicPlan>, brokers: usize, timeout_us: u64) -> Topic {
         let real = || TopicPlan::new(SCHEMAS_TOPIC, 1, brokers.min(3), vec![("cleanup.policy".into(), "compact".into())]);
         Topic {
             plan: plan.unwrap_or_else(real),
@@ -87,7 +87,7 @@ impl Topic {
     }
 
     /// The leader, or the next step of the search for it.
-    pub(super) fn leader(&mut self, agenda: &mut Agenda) -> Result<Leader, Action> {
+    pub(crate) fn leader(&mut self, agenda: &mut Agenda) -> Result<Leader, Action> {
         if let Some(leader) = self.leader {
             return Ok(leader);
         }
@@ -132,13 +132,13 @@ impl Topic {
     }
 
     /// The registry pauses, and asks for Metadata before its next request.
-    pub(super) fn doubt_leader(&mut self, trouble: String) {
+    pub(crate) fn doubt_leader(&mut self, trouble: String) {
         (self.leader, self.must_pause, self.last_trouble) = (None, true, trouble);
         self.failures += 1;
     }
 
     /// Takes the result of the last action.
-    pub(super) fn news(&mut self, outcome: Outcome) -> Result<News, Breach> {
+    pub(crate) fn news(&mut self, outcome: Outcome) -> Result<News, Breach> {
         let doing = std::mem::replace(&mut self.doing, Doing::Nothing);
         match outcome {
             Outcome::Ready => Ok(News::Nothing),
