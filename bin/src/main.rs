@@ -60,6 +60,14 @@ enum Command {
     /// Query topics with SQL, and run streaming applications. Without a command, it opens a shell.
     #[command(after_help = ottla_sql_cli::EXAMPLES)]
     Sql(ottla_sql_cli::Sql),
+    /// Back up a cluster to a folder or an S3 bucket, and restore it with the same offsets.
+    #[command(subcommand, after_help = ottla_backup::BACKUP_EXAMPLES)]
+    Backup(ottla_backup::BackupCommand),
+    /// Take over the topics, groups and ACLs of a running Apache Kafka, with the same offsets.
+    ///
+    /// The command follows Kafka until you run `ottla adopt finish`. It never writes to Kafka. You can stop it and start it again at any time.
+    #[command(after_help = ottla_backup::ADOPT_EXAMPLES)]
+    Adopt(Box<ottla_backup::Adopt>),
     /// Open the book in a browser, or print one of its pages. It needs no network.
     Docs(docs::Docs),
     /// Tools.
@@ -103,6 +111,8 @@ fn main() -> ExitCode {
             let _ = allocator::start_returning_memory();
             sql.run()
         }
+        Command::Backup(backup) => backup.run(),
+        Command::Adopt(adopt) => adopt.run(),
         Command::Docs(docs) => docs.run(),
         Command::Tool(tool) => tool.run(),
         Command::InstallLinks(links) => links.run(),

@@ -76,8 +76,10 @@ const DONE: &[(&str, &str)] = &[
 ];
 
 /// Commands that print data and have tests of their own: they never end by themselves, or need an open transaction, more
-/// brokers or a schema registry.
+/// brokers, a backup or a schema registry.
 const ELSEWHERE: &[&str] = &[
+    "backup list",
+    "adopt status",
     "bench null",
     "txn abort",
     "cluster drain",
@@ -93,6 +95,12 @@ const ELSEWHERE: &[&str] = &[
 
 /// Commands that print nothing a program would read: they run or repair something, or write a script.
 const FOR_PEOPLE: &[&str] = &[
+    "backup create",
+    "backup verify",
+    "backup restore",
+    "backup delete",
+    "adopt verify",
+    "adopt finish",
     "serve",
     "dev",
     "sql serve",

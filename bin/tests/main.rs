@@ -3,7 +3,9 @@
 //! All test files of this folder are modules of one test binary, so that tests which mostly wait can run in parallel.
 
 mod access_commands;
+mod adopt;
 mod attacks;
+mod backup;
 mod broker;
 mod client;
 mod client_library;

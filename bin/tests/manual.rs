@@ -44,8 +44,8 @@ fn mistake(words: &[&str], commands: &[Command]) -> Option<String> {
     let Some(command) = commands.iter().filter(is_called).max_by_key(|command| command.path.len()) else {
         return Some(format!("there is no command `ottla {line}`"));
     };
-    // `ottla sql` is a group that also runs by itself, with options, an address or standard input.
-    let runs_shell = ["sql -", "sql <", "sql http"].iter().any(|start| line.starts_with(start));
+    // `ottla sql` is a group that also runs by itself, with options, an address or standard input. So does `ottla adopt`.
+    let runs_shell = ["sql -", "sql <", "sql http", "adopt -"].iter().any(|start| line.starts_with(start));
     if command.is_group && line != command.path && !runs_shell {
         return Some(format!("`ottla {}` has no such command: {line}", command.path));
     }

@@ -45,7 +45,8 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
     ("ottla-sql-server", &["ottla-web", "ottla-sql-flink", "ottla-sql-runtime"]),
     ("ottla-sql-tester", &["ottla-sql-engine", "ottla-system"]),
     ("ottla-sql-cli", &["ottla-sql-tester", "ottla-sql-server"]),
-    ("ottla", &["ottla-sql-cli", "ottla-tools"]),
+    ("ottla-backup", &["ottla-store", "ottla-tools"]),
+    ("ottla", &["ottla-sql-cli", "ottla-backup"]),
     ("ottla-jepsen", &["ottla-plan", "ottla-history"]),
     ("ottla-tests", &["ottla-sim"]),
     // These two have dependencies only in their tests.
@@ -60,6 +61,7 @@ pub const RUNTIMES: &[(&str, &[&str])] = &[
         "tokio",
         &[
             "ottla",
+            "ottla-backup",
             "ottla-tools",
             "ottla-web",
             "ottla-shell",
@@ -74,7 +76,7 @@ pub const RUNTIMES: &[(&str, &[&str])] = &[
         ],
     ),
     ("madsim", &["ottla-sim", "ottla-tests"]),
-    ("clap", &["ottla", "ottla-tools", "ottla-sql-cli", "ottla-sql-tester", "ottla-jepsen"]),
+    ("clap", &["ottla", "ottla-backup", "ottla-tools", "ottla-sql-cli", "ottla-sql-tester", "ottla-jepsen"]),
 ];
 
 /// All packages in the build of `package`, itself included. `edges` as in `cargo tree --edges`.

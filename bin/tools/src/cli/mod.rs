@@ -16,7 +16,7 @@ mod explain;
 pub(crate) mod group;
 pub(crate) mod log;
 mod names;
-pub(crate) mod output;
+pub mod output;
 pub(crate) mod produce;
 mod quota;
 mod reach;
@@ -141,7 +141,7 @@ pub struct Print {
 
 impl Print {
     /// Prints a report. If a table has no rows, standard error says so: an empty answer must not look like no answer.
-    fn report(&self, report: &output::Report) -> Result<(), Failed> {
+    pub fn report(&self, report: &output::Report) -> Result<(), Failed> {
         print(&report.render(self.output))?;
         if self.output == output::Format::Table {
             report.empty().for_each(|title| eprintln!("There are no {title}."));

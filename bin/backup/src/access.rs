@@ -1,0 +1,196 @@
+//! Reads and adds users, ACLs, quotas, and the settings that belong to no topic. A cluster keeps all that it has already, so a
+//! restore can't lock out the user who runs it. Each step retries.
+
+use crate::cluster::Cluster;
+use crate::error::Result;
+use crate::progress::warn;
+use crate::topics::Settings;
+use ottla_client::{Failure, Resource, Target};
+use ottla_core::api::backup::{BackupOrder, stored_upsertion};
+use ottla_core::config::Source;
+use ottla_core::protocol::ErrorCode;
+use ottla_core::protocol::messages::{alter_user_scram_credentials as alter_users, list_config_resources};
+use ottla_core::security::{Acl, AclFilter, Operation, PatternType, Permission, QuotaEntity, QuotaKind, QuotaName, ResourceType};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+const EDITS_PER_REQUEST: usize = 1_000;
+
+/// The SCRAM credentials of each user, as `ottla_core::api::backup` writes them.
+pub(crate) type Users = BTreeMap<String, Vec<String>>;
+
+/// Permission, principal, host, operation, resource type, pattern type and name, in Kafka's words.
+pub(crate) type AclRow = [String; 7];
+
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub(crate) struct Quota {
+    /// The names by their type; `None` stands for the default.
+    entity: BTreeMap<String, Option<String>>,
+    values: BTreeMap<String, f64>,
+}
+
+/// The settings of all brokers, of a group, or of a subscription to client metrics.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) struct ResourceSettings {
+    /// Kafka's number for the type of the resource.
+    pub kind: i8,
+    pub name: String,
+    pub values: Settings,
+}
+
+pub(crate) fn acl_row(acl: &Acl) -> AclRow {
+    let Acl { resource_type, pattern, name, principal, host, operation, permission } = acl;
+    [permission.name(), principal, host, operation.name(), resource_type.name(), pattern.name(), name].map(str::to_owned)
+}
+
+pub(crate) fn acl_of(row: &AclRow) -> Option<Acl> {
+    let [permission, principal, host, operation, resource_type, pattern, name] = row.clone();
+    let (resource_type, pattern) = (ResourceType::of_name(&resource_type)?, PatternType::of_name(&pattern)?);
+    Some(Acl {
+        resource_type,
+        pattern,
+        name,
+        principal,
+        host,
+        operation: Operation::of_name(&operation)?,
+        permission: Permission::of_name(&permission)?,
+    })
+}
+
+impl Cluster {
+    pub(crate) fn users(&mut self) -> Result<Users> {
+        let mut users = Users::new();
+        for row in self.retry(|cluster| cluster.order(Target::Any, BackupOrder::Credentials))? {
+            users.entry(row.name.to_string()).or_default().extend(row.value.as_deref().map(str::to_owned));
+        }
+        Ok(users)
+    }
+
+    pub(crate) fn add_users(&mut self, users: &Users) -> Result<()> {
+        // A killed restore may have added only one of a user's two credentials.
+        let (present, known) = (self.client.users()?, self.users().unwrap_or_default());
+        for (user, credentials) in users {
+            if present.contains_key(user) && !known.get(user).is_some_and(|own| own.iter().all(|it| credentials.contains(it))) {
+                warn(format!("user {user} exists in this cluster, and keeps its password"));
+                continue;
+            }
+            for credential in credentials {
+                let upsertion =
+                    stored_upsertion(user, credential).ok_or_else(|| format!("a credential of user {user} can't be read"))?;
+                let request = alter_users::Request { deletions: Vec::new(), upsertions: vec![upsertion] };
+                self.client.persist(|client| {
+                    let results = client.ask(Target::Any, &request)?.results;
+                    results
+                        .iter()
+                        .try_for_each(|it| Failure::check(it.error_code, it.error_message.as_ref(), || format!("user {user}")))
+                })?;
+            }
+        }
+        Ok(())
+    }
+
+    /// `None` if the cluster has no authorizer.
+    pub(crate) fn acls(&mut self) -> Result<Option<BTreeSet<Acl>>> {
+        match self.client.acls(&[AclFilter::default()]) {
+            Err(failure) if failure.is(ErrorCode::SecurityDisabled) => Ok(None),
+            acls => Ok(Some(acls?)),
+        }
+    }
+
+    pub(crate) fn add_acls(&mut self, acls: &BTreeSet<Acl>) -> Result<()> {
+        let Some(present) = self.acls()? else {
+            if !acls.is_empty() {
+                warn(format!(
+                    "this cluster does not set authorizer.class.name, so it takes none of the {} ACLs, and allows everything",
+                    acls.len()
+                ));
+            }
+            return Ok(());
+        };
+        let mut missing: Vec<&Acl> = acls.difference(&present).collect();
+        // In the other order, a user would have more rights for a moment.
+        missing.sort_by_key(|acl| acl.permission == Permission::Allow);
+        Ok(missing
+            .chunks(EDITS_PER_REQUEST)
+            .try_for_each(|acls| self.client.create_acls(&acls.iter().copied().cloned().collect()))?)
+    }
+
+    pub(crate) fn quotas(&mut self) -> Result<Vec<Quota>> {
+        let part = |(kind, name): (&str, &QuotaName)| match name {
+            QuotaName::Absent => None,
+            QuotaName::Default => Some((kind.to_owned(), None)),
+            QuotaName::Named(name) => Some((kind.to_owned(), Some(name.clone()))),
+        };
+        let quotas = self.client.quotas()?.0.into_iter().map(|(entity, values)| Quota {
+            entity: entity.parts().into_iter().filter_map(part).collect(),
+            values: values.iter().map(|(kind, value)| (kind.name().to_owned(), value.get())).collect(),
+        });
+        Ok(quotas.collect())
+    }
+
+    pub(crate) fn add_quotas(&mut self, quotas: &[Quota]) -> Result<()> {
+        let present = self.client.quotas()?.0;
+        for quota in quotas {
+            let mut entity = QuotaEntity::default();
+            for (kind, name) in &quota.entity {
+                *entity.part_mut(kind).ok_or_else(|| format!("a quota has the unknown type {kind}"))? =
+                    name.clone().map_or(QuotaName::Default, QuotaName::Named);
+            }
+            let edits = quota.values.iter().filter_map(|(kind, value)| Some((QuotaKind::of_name(kind)?, Some(*value))));
+            let edits: Vec<_> =
+                edits.filter(|(kind, _)| present.get(&entity).is_none_or(|own| !own.contains_key(kind))).collect();
+            if !edits.is_empty() {
+                self.client.alter_quotas(&entity, &edits)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The settings that clients have given to all brokers, to groups and to subscriptions. Brokers don't show passwords.
+    pub(crate) fn settings(&mut self) -> Result<Vec<ResourceSettings>> {
+        let request = list_config_resources::Request { resource_types: vec![Resource::GROUP, Resource::CLIENT_METRICS] };
+        let listed = match self.client.persist(|client| client.ask(Target::Any, &request)) {
+            Err(Failure::Unspoken { .. }) => Default::default(),
+            listed => listed?,
+        };
+        Failure::check(listed.error_code, None, || "the settings of groups".to_owned())?;
+        let listed =
+            listed.config_resources.iter().map(|it| Resource { kind: it.resource_type, name: it.resource_name.to_string() });
+        let all = [Resource { kind: Resource::BROKER, name: String::new() }].into_iter().chain(listed);
+        all.map(|it| Ok(ResourceSettings { values: self.overrides(&it)?, kind: it.kind, name: it.name })).collect()
+    }
+
+    pub(crate) fn add_settings(&mut self, settings: &[ResourceSettings]) -> Result<()> {
+        for ResourceSettings { kind, name, values } in settings {
+            let resource = Resource { kind: *kind, name: name.clone() };
+            let present = self.overrides(&resource)?;
+            let missing = values.iter().filter(|(name, _)| !present.contains_key(*name));
+            let edits: Vec<_> = missing.map(|(name, value)| (name.as_str(), Some(value.as_str()))).collect();
+            if edits.is_empty() || self.client.alter_configs(&resource, &edits).is_ok() {
+                continue;
+            }
+            for edit in edits {
+                match self.client.alter_configs(&resource, &[edit]) {
+                    Err(failure) if !failure.may_pass() => {
+                        warn(format!("this cluster does not take the setting {}: {failure}", edit.0))
+                    }
+                    outcome => outcome?,
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn overrides(&mut self, resource: &Resource) -> Result<Settings> {
+        let own: &[Source] =
+            if resource.kind == Resource::BROKER { &[Source::ClusterDefault] } else { &[Source::Group, Source::ClientMetrics] };
+        let configs = self
+            .client
+            .configs(resource, &[])?
+            .into_iter()
+            .filter(|it| own.iter().any(|source| source.code() == it.config_source));
+        // Brokers list this default as if a client had set it.
+        let configs = configs.filter(|it| (it.name.as_str(), it.value.as_deref()) != ("min.insync.replicas", Some("1")));
+        Ok(configs.filter_map(|it| Some((it.name.to_string(), it.value?.to_string()))).collect())
+    }
+}

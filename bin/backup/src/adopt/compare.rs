@@ -1,0 +1,224 @@
+//! Compares a copy with its original: quickly at the copy's end, or record by record.
+//!
+//! The source goes on compacting, so in a compacted topic a record may be on one side only. That is harmless if a later record has its
+//! key, or its transaction was aborted. Otherwise the copy has missed a tombstone, because the command was away for too long.
+
+use super::survey::Clusters;
+use crate::cluster::Cluster;
+use crate::error::Result;
+use crate::fetch::Batch;
+use crate::limits::WATCHED_KEYS_MAX;
+use crate::progress::{Progress, warn};
+use crate::topics::Topic;
+use ottla_client::TopicPartition;
+use ottla_core::record::{EndMarker, each_record};
+use std::collections::BTreeMap;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
+use std::ops::Range;
+
+/// A partition in both clusters.
+#[derive(Debug)]
+pub(super) struct Position {
+    pub original: Range<i64>,
+    pub copy: Range<i64>,
+    /// Why the copy can't continue.
+    pub divergence: Option<String>,
+}
+
+/// A record or a marker, as hashes.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+struct Digest {
+    offset: i64,
+    content: u64,
+    kind: Kind,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Kind {
+    Record { key: u64, is_live: bool, transaction: Option<i64> },
+    Marker(EndMarker),
+}
+
+fn hash(value: impl Hash) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::new().hash_one(value)
+}
+
+fn digests(Batch { header, bytes }: &Batch) -> Result<Vec<Digest>> {
+    let (mut digests, marker) = (Vec::new(), EndMarker::parse(bytes));
+    let transaction = header.is_transactional().then_some(header.producer_id);
+    let is_read = header.record_count == 0
+        || each_record(bytes, header, |offset, record| {
+            let time = if header.is_log_append_time() {
+                header.max_timestamp
+            } else {
+                header.base_timestamp.wrapping_add(record.timestamp_delta)
+            };
+            let content = hash((time, record.key, record.value, record.headers.clone().collect::<Vec<_>>(), header.producer_id));
+            let plain = Kind::Record { key: hash(record.key), is_live: record.key.and(record.value).is_some(), transaction };
+            digests.push(Digest { offset: offset.0, content, kind: marker.map_or(plain, Kind::Marker) });
+            true
+        });
+    if is_read { Ok(digests) } else { Err(format!("the batch at offset {} can't be read", header.base_offset).into()) }
+}
+
+impl Clusters {
+    /// Checks once that the original still has the copy's last batch.
+    pub(super) fn position(&mut self, at: &TopicPartition) -> Result<Position> {
+        // In the other order, a copy that grows meanwhile would seem longer than its original.
+        let (copy, original) = (self.target.extent(at)?, self.source.extent(at)?);
+        let last = copy.end - 1;
+        let divergence = if original.end < copy.end {
+            Some(format!("the source was truncated: it ends at offset {}, but the copy at {}", original.end, copy.end))
+        } else if copy.contains(&last) && original.contains(&last) && !self.have_same_batch(at, last)? {
+            Some(format!("the source was truncated: it has another record than the copy at offset {last}"))
+        } else {
+            None
+        };
+        Ok(Position { original, copy, divergence })
+    }
+
+    fn have_same_batch(&mut self, at: &TopicPartition, offset: i64) -> Result<bool> {
+        let (ours, theirs) = (self.target.batch_at(at, offset)?, self.source.batch_at(at, offset)?);
+        if theirs.header.base_offset.0 > offset || ours.header.record_count == 0 || theirs.header.record_count == 0 {
+            return Ok(true);
+        }
+        let span = |batch: &Batch| (batch.header.base_offset, batch.header.last_offset_delta);
+        let known: BTreeMap<i64, Digest> = digests(&ours)?.into_iter().map(|digest| (digest.offset, digest)).collect();
+        Ok(span(&ours) == span(&theirs)
+            && digests(&theirs)?.iter().all(|digest| known.get(&digest.offset).is_none_or(|own| own == digest)))
+    }
+
+    /// Compares all offsets that both clusters have. Returns the number of equal records, or the first difference. Retries.
+    pub(super) fn compare(&mut self, topic: &Topic, at: &TopicPartition, progress: &Progress) -> Result<Verdict> {
+        let Position { original, copy, divergence } = self.retry(|clusters| clusters.position(at))?;
+        if let Some(divergence) = divergence {
+            return Ok(Err(divergence));
+        }
+        if copy.start > original.start {
+            return Ok(Err(format!("the copy begins at offset {}, but the source at {}", copy.start, original.start)));
+        }
+        let (offsets, mut keys) = (original.start..copy.end, topic.is_compacted().then(Unmatched::default));
+        let (ours, theirs) =
+            (records(&mut self.target, at, offsets.clone(), Some(progress)), records(&mut self.source, at, offsets, None));
+        let verdict = merge(ours, theirs, keys.as_mut())?;
+        let Some(mut keys) = keys.filter(|keys| verdict.is_ok() && !keys.offsets.is_empty()) else { return Ok(verdict) };
+        let end = self.source.retry(|source| source.extent(at))?.end;
+        records(&mut self.source, at, copy.end..end, None).try_for_each(|digest| digest.map(|digest| keys.pass(&digest)))?;
+        Ok(keys.first().map_or(verdict, |offset| {
+            Err(format!("only one cluster has the key at offset {offset}: the copy has missed a deletion"))
+        }))
+    }
+}
+
+pub(super) type Verdict = std::result::Result<u64, String>;
+
+fn records(
+    cluster: &mut Cluster,
+    at: &TopicPartition,
+    offsets: Range<i64>,
+    progress: Option<&Progress>,
+) -> impl Iterator<Item = Result<Digest>> {
+    cluster.batches(at, offsets).flat_map(move |batch| {
+        if let (Ok(batch), Some(progress)) = (&batch, progress) {
+            progress.advance(u64::from(batch.header.last_offset_delta.unsigned_abs()) + 1, batch.bytes.len() as u64);
+        }
+        batch.and_then(|batch| digests(&batch)).map_or_else(|error| vec![Err(error)], |all| all.into_iter().map(Ok).collect())
+    })
+}
+
+/// Walks through both logs in the order of their offsets. Only a compacted topic has `keys`.
+fn merge(
+    mut ours: impl Iterator<Item = Result<Digest>>,
+    mut theirs: impl Iterator<Item = Result<Digest>>,
+    mut keys: Option<&mut Unmatched>,
+) -> Result<Verdict> {
+    let (mut our, mut their, mut equal) = (ours.next().transpose()?, theirs.next().transpose()?, 0);
+    while let Some(next) = our.into_iter().chain(their).min_by_key(|digest| digest.offset) {
+        let [is_ours, is_theirs] = [our, their].map(|digest| digest.is_some_and(|digest| digest.offset == next.offset));
+        match &mut keys {
+            Some(keys) if our == their => keys.pass(&next),
+            Some(keys) if is_ours != is_theirs => keys.add(&next),
+            None if our == their => {}
+            Some(_) | None => return Ok(Err(format!("the clusters differ at offset {}", next.offset))),
+        }
+        equal += u64::from(our == their && matches!(next.kind, Kind::Record { .. }));
+        if is_ours {
+            our = ours.next().transpose()?;
+        }
+        if is_theirs {
+            their = theirs.next().transpose()?;
+        }
+    }
+    Ok(Ok(equal))
+}
+
+/// The keys whose newest record so far is on one side only.
+#[derive(Debug, Default)]
+struct Unmatched {
+    offsets: BTreeMap<u64, i64>,
+    /// Those of each open transaction, by producer.
+    open: BTreeMap<i64, Vec<(u64, i64)>>,
+}
+
+impl Unmatched {
+    fn pass(&mut self, digest: &Digest) {
+        match digest.kind {
+            Kind::Record { key, .. } => drop(self.offsets.remove(&key)),
+            Kind::Marker(marker) => {
+                for (key, offset) in self.open.remove(&marker.producer_id).into_iter().flatten() {
+                    if !marker.is_commit && self.offsets.get(&key) == Some(&offset) {
+                        self.offsets.remove(&key);
+                    }
+                }
+            }
+        }
+    }
+
+    fn add(&mut self, digest: &Digest) {
+        self.pass(digest);
+        let Kind::Record { key, is_live: true, transaction } = digest.kind else { return };
+        if self.offsets.len() >= WATCHED_KEYS_MAX {
+            return warn(format!("the search for missed deletions covers only {WATCHED_KEYS_MAX} keys of a partition"));
+        }
+        self.offsets.insert(key, digest.offset);
+        transaction.into_iter().for_each(|producer| self.open.entry(producer).or_default().push((key, digest.offset)));
+    }
+
+    fn first(&self) -> Option<i64> {
+        self.offsets.values().copied().min()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// One letter for each offset: a record with this key, its tombstone in capitals, `x` in a transaction, `!` its abort, `.` a gap.
+    fn log(text: &str) -> impl Iterator<Item = Result<Digest>> {
+        (0..).zip(text.chars()).filter(|(_, letter)| *letter != '.').map(|(offset, letter)| {
+            let record = Kind::Record {
+                key: letter.to_ascii_lowercase().into(),
+                is_live: letter.is_lowercase(),
+                transaction: (letter == 'x').then_some(1),
+            };
+            let abort = Kind::Marker(EndMarker { producer_id: 1, producer_epoch: 0, coordinator_epoch: 0, is_commit: false });
+            Ok(Digest { offset, content: letter.into(), kind: if letter == '!' { abort } else { record } })
+        })
+    }
+
+    #[test]
+    fn only_a_compaction_may_explain_a_difference() {
+        assert_eq!(merge(log("abx!"), log("abx!"), None).unwrap(), Ok(3));
+        for other in ["ac", "a", "a.b"] {
+            assert_eq!(merge(log("ab"), log(other), None).unwrap(), Err("the clusters differ at offset 1".into()));
+        }
+        for (copy, original, missed) in
+            [("aba", ".ba", None), ("aAb", "..b", None), ("x!b", "..b", None), ("a.b", "..b", Some(0)), ("a.b", "acb", Some(1))]
+        {
+            let mut keys = Unmatched::default();
+            assert!(merge(log(copy), log(original), Some(&mut keys)).unwrap().is_ok());
+            assert_eq!(keys.first(), missed, "{copy} {original}");
+        }
+        assert!(merge(log("ab"), log("cb"), Some(&mut Unmatched::default())).unwrap().is_err());
+    }
+}

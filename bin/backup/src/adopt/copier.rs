@@ -1,0 +1,214 @@
+//! [`Copier`]: one thread's share of the adopted partitions. It imports one response while it fetches the next.
+//!
+//! A log can be truncated only when its leader changes or restarts. Each Fetch names the leader's epoch, so that is an error. After
+//! any error, the copier forgets its place in that partition, and compares the copy's end with the source before it continues.
+
+use super::compare::Position;
+use super::survey::{Clusters, REMEDY, Survey};
+use crate::cluster::{Cluster, Leader, passing};
+use crate::error::{Error, Result};
+use crate::fetch::Fetched;
+use crate::limits::FETCH_BYTES_MAX;
+use crate::parallel::join;
+use crate::progress::warn;
+use ottla_client::TopicPartition;
+use ottla_core::ids::Offset;
+use ottla_core::protocol::ErrorCode;
+use ottla_core::record::ImportRun;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+const RETRY_PAUSE: Duration = Duration::from_millis(250);
+const BUSY_TURNS: usize = 32;
+/// The copier is silent about errors that pass within this time, such as those of an election.
+const QUIET_FAILURES: Duration = Duration::from_secs(5);
+
+/// Partitions with the ids of their original and of their copy.
+pub(super) type Share = BTreeMap<TopicPartition, (String, String)>;
+
+/// Splits the partitions of a survey. A partition stays in its share when others come and go.
+pub(super) fn shares(survey: &Survey, count: usize) -> Vec<Share> {
+    let mut shares = vec![Share::new(); count];
+    for (pair, at) in survey.partitions() {
+        let number = at.topic.bytes().map(usize::from).sum::<usize>() + usize::try_from(at.partition).unwrap_or(0);
+        shares[number % count].insert(at, (pair.original.id.clone(), pair.copy.id.clone()));
+    }
+    shares
+}
+
+#[derive(Debug)]
+struct Cursor {
+    leader: Leader,
+    /// The first offsets of the original and of the copy.
+    start: i64,
+    copy_start: i64,
+    /// The copy's end after the batches that are on their way.
+    end: Offset,
+}
+
+#[derive(Debug)]
+pub(super) struct Copier {
+    pub clusters: Clusters,
+    share: Share,
+    cursors: BTreeMap<TopicPartition, Cursor>,
+    /// Since when a partition fails.
+    failing: BTreeMap<TopicPartition, Instant>,
+    pub stopped: BTreeSet<TopicPartition>,
+    /// The batches of the last response.
+    runs: BTreeMap<TopicPartition, ImportRun>,
+    retry_at: Instant,
+    rounds: usize,
+}
+
+impl Copier {
+    pub(super) fn new(clusters: Clusters) -> Copier {
+        let (share, cursors, failing, stopped, runs) = Default::default();
+        Copier { clusters, share, cursors, failing, stopped, runs, retry_at: Instant::now(), rounds: 0 }
+    }
+
+    pub(super) fn assign(&mut self, share: &Share) {
+        if self.share != *share {
+            let is_same = |at: &TopicPartition| self.share.get(at) == share.get(at);
+            self.cursors.retain(|at, _| is_same(at));
+            self.failing.retain(|at, _| is_same(at));
+            self.runs.retain(|at, _| is_same(at));
+            self.stopped.retain(is_same);
+            self.share.clone_from(share);
+        }
+    }
+
+    /// Fetches from each of the source's brokers. Returns the bytes that it got.
+    pub(super) fn round(&mut self) -> u64 {
+        self.find_places();
+        let brokers: BTreeSet<i32> = self.cursors.values().map(|cursor| cursor.leader.broker).collect();
+        if brokers.is_empty() {
+            std::thread::sleep(RETRY_PAUSE / 5);
+        }
+        self.rounds += 1;
+        let mut total = 0;
+        for broker in brokers {
+            // An idle broker makes a Fetch wait, so a busy one gets several turns.
+            for _ in 0..BUSY_TURNS {
+                let bytes = self.step(broker);
+                total += bytes;
+                if bytes < u64::from(FETCH_BYTES_MAX.unsigned_abs() / 8) {
+                    break;
+                }
+            }
+        }
+        total
+    }
+
+    fn find_places(&mut self) {
+        if self.cursors.len() + self.stopped.len() == self.share.len() || Instant::now() < self.retry_at {
+            return;
+        }
+        self.clusters.forget_leaders();
+        let lost = self.share.keys().filter(|at| !self.cursors.contains_key(at) && !self.stopped.contains(at));
+        for at in lost.cloned().collect::<Vec<_>>() {
+            if let Err(error) = self.find_place(&at) {
+                self.fail(&at, &error);
+            }
+        }
+        self.retry_at = Instant::now() + RETRY_PAUSE;
+    }
+
+    fn find_place(&mut self, at: &TopicPartition) -> Result<()> {
+        let leader = self.clusters.source.leader(at)?;
+        if (leader.topic_id.to_string(), self.clusters.target.leader(at)?.topic_id.to_string()) != self.share[at] {
+            // The next survey reports the new topic.
+            return Err(passing(at));
+        }
+        let Position { original, copy, divergence } = self.clusters.position(at)?;
+        if let Some(why) = divergence {
+            // A former leader may report an old end, but it refuses a Fetch in the present epoch.
+            self.clusters.source.fetch_one(at, original.end, 1)?;
+            eprintln!("error: {at} has stopped: {why}; {REMEDY}");
+            self.stopped.insert(at.clone());
+            return Ok(());
+        }
+        let mut end = Offset(copy.end);
+        if original.start > copy.end {
+            // The start may lie inside a batch, which comes whole.
+            let first = if original.is_empty() {
+                original.start
+            } else {
+                self.clusters.source.batch_at(at, original.start)?.header.base_offset.0
+            };
+            end = skip_deleted(&mut self.clusters.target, at, end, Offset(first.min(original.start)))?;
+        }
+        self.cursors.insert(at.clone(), Cursor { leader, start: original.start, copy_start: copy.start, end });
+        Ok(())
+    }
+
+    fn step(&mut self, broker: i32) -> u64 {
+        let led = self.cursors.iter().filter(|(_, cursor)| cursor.leader.broker == broker);
+        let mut asked: Vec<_> = led.map(|(at, cursor)| (at.clone(), cursor.end.0.max(cursor.start), cursor.leader)).collect();
+        // A broker fills its response from the first partition on.
+        let first = self.rounds.checked_rem(asked.len()).unwrap_or(0);
+        asked.rotate_left(first);
+        let (Clusters { source, target }, mut runs) = (&mut self.clusters, std::mem::take(&mut self.runs));
+        let (failures, answers) = std::thread::scope(|scope| {
+            let fetching = scope.spawn(|| fetch_originals(source, &asked));
+            (target.import_all(&mut runs), join(fetching))
+        });
+        self.failing.retain(|at, _| failures.contains_key(at) || !runs.contains_key(at));
+        failures.iter().for_each(|(at, error)| self.fail(at, error));
+        let answers = answers.unwrap_or_else(|error| asked.into_iter().map(|(at, ..)| (at, Err(error.clone()))).collect());
+        let mut bytes = 0;
+        for (at, answer) in answers {
+            match answer.and_then(|fetched| self.take(&at, fetched)) {
+                Ok(taken) => bytes += taken,
+                Err(error) => self.fail(&at, &error),
+            }
+        }
+        bytes
+    }
+
+    /// Follows the original's start, and makes the next run. The copy has all earlier runs.
+    fn take(&mut self, at: &TopicPartition, fetched: Fetched) -> Result<u64> {
+        let Some(cursor) = self.cursors.get_mut(at) else { return Ok(0) };
+        cursor.start = cursor.start.max(fetched.log_start);
+        if cursor.copy_start < cursor.start && cursor.start <= cursor.end.0 {
+            cursor.copy_start = self.clusters.target.client.delete_records(&at.topic, at.partition, cursor.start)?;
+        }
+        let (mut run, bytes) = (ImportRun::new(cursor.end), fetched.batches.iter().map(|batch| batch.bytes.len() as u64).sum());
+        fetched.batches.into_iter().try_for_each(|batch| run.push(&batch.header, batch.bytes))?;
+        cursor.end = run.end();
+        self.runs.insert(at.clone(), run);
+        Ok(bytes)
+    }
+
+    fn fail(&mut self, at: &TopicPartition, error: &Error) {
+        self.cursors.remove(at);
+        let may_pass = matches!(error, Error::Cluster(failure) if failure.may_pass()) || error.is(ErrorCode::OffsetOutOfRange);
+        if self.failing.entry(at.clone()).or_insert_with(Instant::now).elapsed() >= QUIET_FAILURES || !may_pass {
+            warn(format!("{at} waits: {error}"));
+        }
+    }
+}
+
+/// Fetches, and then makes sure that the names still stand for the same topics.
+fn fetch_originals(
+    source: &mut Cluster,
+    asked: &[(TopicPartition, i64, Leader)],
+) -> Result<BTreeMap<TopicPartition, Result<Fetched>>> {
+    let mut answers = source.fetch(asked, FETCH_BYTES_MAX)?;
+    let has_batches = |at: &TopicPartition| matches!(answers.get(at), Some(Ok(fetched)) if !fetched.batches.is_empty());
+    let read: Vec<_> = asked.iter().filter(|(at, ..)| has_batches(at)).collect();
+    if !read.is_empty() {
+        let names: BTreeSet<&str> = read.iter().map(|(at, ..)| at.topic.as_str()).collect();
+        let leaders = source.load_leaders(Some(&Vec::from_iter(names)))?;
+        let changed = read.iter().filter(|(at, _, leader)| leaders.get(at).is_none_or(|now| now.topic_id != leader.topic_id));
+        answers.extend(changed.map(|(at, ..)| (at.clone(), Err(passing(at)))));
+    }
+    Ok(answers)
+}
+
+/// Moves a copy's end over records that the source has deleted. The markers of its open transactions may have been among them,
+/// so it aborts these. That hides only records before the new start. If the markers don't fit, `finish` reports a transaction that stays open.
+fn skip_deleted(target: &mut Cluster, at: &TopicPartition, end: Offset, next: Offset) -> Result<Offset> {
+    let mut run = Some(target.abort_markers(at, end)?).filter(|run| run.end() <= next).unwrap_or_else(|| ImportRun::new(end));
+    run.skip_to(next)?;
+    target.import(at, run)
+}

@@ -1,0 +1,218 @@
+//! `ottla adopt finish`: makes sure that the source is at rest, copies the rest, and opens the topics. Only that last step can't be
+//! undone. The command may run beside `ottla adopt`, because an import takes each batch once.
+
+use super::copier::{Copier, Share, shares};
+use super::survey::{Clusters, NOTHING_ADOPTED, Options, Pair, REMEDY, Survey, origin};
+use crate::cluster::{Cluster, Extents};
+use crate::error::{Result, some_of};
+use crate::groups::{ActiveGroups, Groups, Pending, keep_topics};
+use crate::progress::{Progress, warn};
+use crate::topics::Topic;
+use ottla_client::{LATEST, Resource, TopicPartition};
+use ottla_core::ids::Offset;
+use ottla_core::protocol::ErrorCode;
+use ottla_core::security::SCHEMAS_TOPIC;
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+#[derive(Debug, clap::Args)]
+pub(super) struct Finish {
+    #[command(flatten)]
+    options: Options,
+    /// The source must get no record for this many milliseconds.
+    #[arg(long, value_name = "MS", default_value_t = 5_000)]
+    quiet_ms: u32,
+    /// Do not compare the compacted topics. That saves time if `ottla adopt verify` has just passed.
+    #[arg(long)]
+    skip_verify: bool,
+    #[command(flatten)]
+    active: ActiveGroups,
+    /// Open the topics as they are, because the source is lost. The copies may lack records, and have parts of transactions.
+    #[arg(long)]
+    without_source: bool,
+}
+
+impl Finish {
+    pub(super) fn run(mut self) -> Result<()> {
+        Cluster::target(&self.options.reach).require_super_user()?;
+        if self.without_source {
+            return self.open_as_they_are();
+        }
+        self.options = self.options.with_source()?;
+        let clusters = &mut self.options.clusters();
+        let survey = self.align(clusters)?;
+        let partitions: Vec<_> = survey.partitions().into_iter().map(|(_, at)| at).collect();
+        let extents = clusters.source.retry(|source| source.extents(&partitions))?;
+        eprintln!("Watching the source for {} ms.", self.quiet_ms);
+        std::thread::sleep(Duration::from_millis(self.quiet_ms.into()));
+        require_rest(&mut clusters.source, &extents)?;
+        clusters.source.retry(|source| require_no_transaction(source, &extents))?;
+        let (threads, progress) = (self.options.threads, Progress::new("copied"));
+        threads.map(&shares(&survey, threads.count()), || (), |(), share| self.catch_up(share, &extents, &progress))?;
+        let groups = self.groups(&mut clusters.source, &survey)?;
+        // While `ottla adopt` was away, the source may have compacted a tombstone or a marker away.
+        let mut compacted = survey.partitions();
+        compacted.retain(|(pair, _)| pair.original.is_compacted() && !self.skip_verify);
+        super::status::require_equal(&self.options, &compacted)?;
+        self.active.check("in Ottla", &clusters.target.set_offsets(&groups)?)?;
+        copy_the_rest(clusters)?;
+        threads.map(&partitions, || self.options.clusters(), |clusters, at| end_import(clusters, at, extents[at].end))?;
+        require_rest(&mut clusters.source, &extents)?;
+        clusters.target.open(&survey.followed.iter().map(|pair| pair.copy.name.as_str()).collect::<Vec<_>>())?;
+        require_rest(&mut clusters.source, &extents)
+            .map_err(|error| format!("the topics are open, but may lack the newest records: {error}"))?;
+        eprintln!(
+            "{} topics and {} groups have moved. Start the clients with Ottla's address.",
+            survey.followed.len(),
+            groups.len()
+        );
+        Ok(())
+    }
+
+    /// Gives each copy the partitions and settings of its original.
+    fn align(&self, clusters: &mut Clusters) -> Result<Survey> {
+        let mut survey = clusters.survey(&self.options.selection)?;
+        survey.require_none_stopped()?;
+        for Pair { original, copy } in &mut survey.followed {
+            clusters.target.align(original, copy)?;
+            copy.partitions = original.partitions;
+        }
+        // With other schemas under the same ids, consumers would misread the records.
+        let (schemas, taken): (Vec<_>, Vec<_>) =
+            survey.taken.iter().map(|topic| &topic.name).partition(|name| *name == SCHEMAS_TOPIC);
+        let missing = some_of(survey.new.iter().map(|topic| &topic.name).chain(schemas));
+        if !missing.is_empty() {
+            let remedy = "let `ottla adopt` copy them, or leave them out with --topic or --exclude-topic";
+            return Err(format!("these topics of the source are not being adopted: {missing}; {remedy}").into());
+        }
+        if !taken.is_empty() {
+            warn(format!("these topics are open in Ottla already, and get nothing from the source: {}", some_of(taken)));
+        }
+        Ok(survey)
+    }
+
+    fn catch_up(&self, share: &Share, extents: &Extents, progress: &Progress) -> Result<()> {
+        let (mut copier, partitions) = (Copier::new(self.options.clusters()), Vec::from_iter(share.keys().cloned()));
+        copier.assign(share);
+        let (mut last_lag, mut moved_at, mut bytes) = (None, Instant::now(), 0);
+        loop {
+            let copies = copier.clusters.target.retry(|target| target.extents(&partitions))?;
+            let is_behind = |at: &&TopicPartition| copies[*at].end < extents[*at].end || copies[*at].start < extents[*at].start;
+            let Some(behind) = partitions.iter().find(is_behind) else { return Ok(()) };
+            let lag = copies.iter().map(|(at, copy)| super::status::lag(&extents[at], copy.end)).fold(0, i64::saturating_add);
+            match last_lag.replace(lag) {
+                None => progress.expect(lag.unsigned_abs()),
+                Some(before) if before == lag => {}
+                Some(before) => {
+                    progress.advance(before.abs_diff(lag), bytes);
+                    moved_at = Instant::now();
+                }
+            }
+            if let Some(stuck) = copier.stopped.first().or((moved_at.elapsed() > self.options.reach.patience()).then_some(behind))
+            {
+                return Err(format!("{stuck} does not catch up").into());
+            }
+            bytes = copier.round();
+        }
+    }
+
+    fn groups(&self, source: &mut Cluster, survey: &Survey) -> Result<Groups> {
+        let mut groups = source.retry(|source| source.groups(Pending::Await))?;
+        keep_topics(&mut groups, |topic| survey.follows(topic));
+        let active: Vec<String> = groups.iter().filter(|(_, group)| group.has_members).map(|(id, _)| id.clone()).collect();
+        self.active.check("at the source", &active)?;
+        Ok(groups)
+    }
+
+    fn open_as_they_are(&self) -> Result<()> {
+        let target = || Cluster::target(&self.options.reach);
+        let mut copies = target().topics(&self.options.selection)?;
+        copies.retain(|_, copy| origin(copy).is_some());
+        if copies.is_empty() {
+            return Err(NOTHING_ADOPTED.into());
+        }
+        let partitions: Vec<_> = copies.values().flat_map(Topic::partitions).collect();
+        let ends = || target().retry(|target| target.offsets(&partitions, LATEST));
+        let before = ends()?;
+        std::thread::sleep(Duration::from_millis(self.quiet_ms.into()));
+        // A batch after the end of an import would leave its producer, and perhaps its open transaction, in the partition.
+        let growing = "the copies still grow; stop `ottla adopt` first";
+        if ends()? != before {
+            return Err(growing.into());
+        }
+        let ended =
+            self.options.threads.map(&partitions, target, |target, at| target.abort_and_end_import(at, Offset(before[at])))?;
+        if !ends()?.into_values().map(Offset).eq(ended) {
+            return Err(growing.into());
+        }
+        target().open(&copies.keys().map(String::as_str).collect::<Vec<_>>())?;
+        eprintln!("{} topics are open for producers.", copies.len());
+        Ok(())
+    }
+}
+
+fn require_rest(source: &mut Cluster, before: &Extents) -> Result<()> {
+    let partitions: Vec<_> = before.keys().cloned().collect();
+    let ends = source.retry(|source| source.offsets(&partitions, LATEST))?;
+    let grown = some_of(partitions.iter().filter(|at| ends[*at] != before[*at].end));
+    if grown.is_empty() { Ok(()) } else { Err(format!("the source still grows in {grown}; stop its producers").into()) }
+}
+
+fn require_no_transaction(source: &mut Cluster, extents: &Extents) -> Result<()> {
+    let mut led = BTreeMap::<i32, Vec<_>>::new();
+    for (at, extent) in extents {
+        let leader = source.leader(at)?;
+        led.entry(leader.broker).or_default().push((at.clone(), extent.end, leader));
+    }
+    for asked in led.values() {
+        for (at, answer) in source.fetch(asked, 1)? {
+            if answer?.has_open_transaction {
+                return Err(format!("the source has an open transaction in {at}; wait for its timeout, or abort it there").into());
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Copies ACLs, quotas and the settings of groups. A hosted Kafka may not show them; that must not hold up the records.
+fn copy_the_rest(clusters: &mut Clusters) -> Result<()> {
+    fn or_nothing<T: Default>(what: &str, read: Result<T>) -> Result<T> {
+        match read {
+            Err(crate::error::Error::Cluster(failure)) if !failure.may_pass() => {
+                warn(format!("the source's {what} stay behind: {failure}"));
+                Ok(T::default())
+            }
+            read => read,
+        }
+    }
+    for (user, why) in or_nothing("users", super::dry_run::of_users(clusters))? {
+        warn(format!("Ottla lacks {user}: {why}"));
+    }
+    let Clusters { source, target } = clusters;
+    if let Some(acls) = or_nothing("ACLs", source.acls())? {
+        target.add_acls(&acls)?;
+        let own = some_of(target.acls()?.unwrap_or_default().difference(&acls));
+        if !own.is_empty() {
+            warn(format!("Ottla has ACLs that the source lacks or has revoked: {own}"));
+        }
+    }
+    let mut settings = or_nothing("settings of groups", source.settings())?;
+    settings.retain(|settings| settings.kind != Resource::BROKER);
+    target.add_settings(&settings)?;
+    target.add_quotas(&or_nothing("quotas", source.quotas())?)
+}
+
+fn end_import(clusters: &mut Clusters, at: &TopicPartition, end: i64) -> Result<()> {
+    if let Some(why) = clusters.retry(|clusters| clusters.position(at))?.divergence {
+        return Err(format!("{at} has stopped: {why}; {REMEDY}").into());
+    }
+    match clusters.target.end_import(at, Offset(end)) {
+        Err(error) if error.is(ErrorCode::InvalidTxnState) => {
+            Err(format!("the copy of {at} has missed the end of a transaction; {REMEDY}").into())
+        }
+        Err(error) if error.is(ErrorCode::OffsetOutOfRange) => {
+            Err(format!("the source still grows in {at}; stop its producers").into())
+        }
+        outcome => outcome,
+    }
+}

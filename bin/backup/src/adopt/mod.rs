@@ -1,0 +1,78 @@
+//! `ottla adopt`: follows a running Kafka, the *source*, until its clients can move. It sends the source only requests that read.
+//!
+//! All state is in Ottla: the setting `ottla.import` of a copy names the id of its original and the source's address, and the end of
+//! a partition says where to continue.
+
+mod compare;
+mod copier;
+mod dry_run;
+mod finish;
+mod follow;
+mod status;
+mod survey;
+
+use self::survey::Options;
+use crate::error::exit_code;
+use crate::target::Replication;
+use clap::{Args, Subcommand};
+use ottla_tools::cli::Print;
+use std::process::ExitCode;
+
+/// The end of the command's help.
+pub const ADOPT_EXAMPLES: &str = "\
+Examples:
+  ottla adopt --from localhost:19092 --dry-run
+  ottla adopt --from localhost:19092
+  ottla adopt status
+  ottla adopt verify
+  ottla adopt finish";
+
+/// The arguments of `ottla adopt`.
+#[derive(Debug, Args)]
+#[command(args_conflicts_with_subcommands = true)]
+pub struct Adopt {
+    #[command(subcommand)]
+    command: Option<Command>,
+    #[command(flatten)]
+    options: Options,
+    /// Change nothing. List the topics that would come along, and all that can't.
+    #[arg(long)]
+    dry_run: bool,
+    #[command(flatten)]
+    replication: Replication,
+    #[command(flatten)]
+    print: Print,
+}
+
+#[derive(Debug, Subcommand)]
+enum Command {
+    /// Show how far each partition is behind its source. The command fails if a partition has stopped.
+    #[command(after_help = "Example:\n  ottla adopt status")]
+    Status {
+        #[command(flatten)]
+        options: Options,
+        #[command(flatten)]
+        print: Print,
+    },
+    /// Read all copied records from both clusters, and compare them.
+    #[command(after_help = "Example:\n  ottla adopt verify --topic orders")]
+    Verify(Options),
+    /// Copy the rest, and open the topics for producers. Stop the source's clients first.
+    #[command(after_help = "Example:\n  ottla adopt finish")]
+    Finish(finish::Finish),
+}
+
+impl Adopt {
+    /// Runs it.
+    #[must_use]
+    pub fn run(self) -> ExitCode {
+        exit_code(match self.command {
+            None if self.options.from.is_empty() => Err("name the Kafka cluster with --from HOST:PORT".into()),
+            None if self.dry_run => dry_run::run(&self.options, &self.print),
+            None => follow::run(&self.options, self.replication),
+            Some(Command::Status { options, print }) => options.with_source().and_then(|options| status::show(&options, &print)),
+            Some(Command::Verify(options)) => options.with_source().and_then(|options| status::verify(&options)),
+            Some(Command::Finish(command)) => command.run(),
+        })
+    }
+}

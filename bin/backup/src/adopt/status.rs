@@ -1,0 +1,106 @@
+//! `ottla adopt status` and `ottla adopt verify`. Both ask the two clusters, so they work while no `ottla adopt` runs.
+
+use super::compare::Position;
+use super::survey::{Options, Pair, REMEDY};
+use crate::error::{Result, some_of};
+use crate::progress::Progress;
+use ottla_client::TopicPartition;
+use ottla_core::protocol::ErrorCode;
+use ottla_tools::cli::output::{Cell, Report, Section};
+use ottla_tools::cli::{Print, print};
+use std::ops::Range;
+
+/// The comparison of a partition begins again so often if retention overtakes it.
+const RESTARTS: usize = 3;
+
+/// The number of offsets of an original that its copy lacks.
+pub(super) fn lag(original: &Range<i64>, copy_end: i64) -> i64 {
+    original.end - copy_end.clamp(original.start, original.end)
+}
+
+pub(super) fn show(options: &Options, print: &Print) -> Result<()> {
+    let survey = options.clusters().survey(&options.selection)?;
+    let partitions = survey.partitions();
+    let positions = options.threads.map(&partitions, || options.clusters(), |it, (_, at)| it.retry(|it| it.position(at)))?;
+    let mut section = Section::new("partitions", &["topic", "partition", "source end", "copy end", "lag", "state"]);
+    let mut stopped: Vec<String> = survey.stopped.iter().map(|(name, why)| format!("topic {name} has stopped: {why}")).collect();
+    for ((_, at), Position { original, copy, divergence }) in partitions.iter().zip(positions) {
+        let state = if divergence.is_some() {
+            "stopped"
+        } else if copy.end < original.end {
+            "behind"
+        } else {
+            "caught up"
+        };
+        let lag = divergence.is_none().then(|| lag(&original, copy.end));
+        section.row(vec![
+            at.topic.as_str().into(),
+            at.partition.into(),
+            original.end.into(),
+            copy.end.into(),
+            lag.into(),
+            state.into(),
+        ]);
+        stopped.extend(divergence.map(|why| format!("{at} has stopped: {why}")));
+    }
+    let grown = survey
+        .followed
+        .iter()
+        .filter(|pair| pair.copy.partitions < pair.original.partitions)
+        .map(|pair| (&pair.copy.name, "lacks partitions"));
+    let others = survey
+        .new
+        .iter()
+        .map(|topic| (&topic.name, "not copied"))
+        .chain(survey.taken.iter().map(|topic| (&topic.name, "open in Ottla")));
+    for (name, state) in survey.stopped.keys().map(|name| (name, "stopped")).chain(grown).chain(others) {
+        section.row(vec![name.as_str().into(), Cell::None, Cell::None, Cell::None, Cell::None, state.into()]);
+    }
+    let mut report = Report::default();
+    report.add(section);
+    print.report(&report)?;
+    if stopped.is_empty() { Ok(()) } else { Err(format!("{}; {REMEDY}", some_of(stopped)).into()) }
+}
+
+pub(super) fn verify(options: &Options) -> Result<()> {
+    let mut clusters = options.clusters();
+    let survey = clusters.survey(&options.selection)?;
+    let partitions = survey.partitions();
+    let names: Vec<_> = partitions.iter().map(|(_, at)| at.clone()).collect();
+    let (copies, originals) = clusters.retry(|it| Ok((it.target.extents(&names)?, it.source.extents(&names)?)))?;
+    let behind = originals.iter().map(|(at, original)| lag(original, copies[at].end)).fold(0, i64::saturating_add);
+    let records = require_equal(options, &partitions)?;
+    survey.require_none_stopped()?;
+    Ok(print(&format!("{records} records in {} partitions are equal. The lag was {behind}.\n", names.len()))?)
+}
+
+/// Compares these partitions, and prints each difference. Returns the number of equal records.
+pub(super) fn require_equal(options: &Options, partitions: &[(&Pair, TopicPartition)]) -> Result<u64> {
+    let (names, progress): (Vec<_>, _) = (partitions.iter().map(|(_, at)| at.clone()).collect(), Progress::new("compared"));
+    options
+        .clusters()
+        .target
+        .retry(|target| target.extents(&names))?
+        .values()
+        .for_each(|copy| progress.expect(copy.end.abs_diff(copy.start)));
+    let verdicts = options.threads.map(
+        partitions,
+        || options.clusters(),
+        |clusters, (pair, at)| {
+            for _ in 0..RESTARTS {
+                match clusters.compare(&pair.original, at, &progress) {
+                    Err(error) if error.is(ErrorCode::OffsetOutOfRange) => {}
+                    verdict => return verdict,
+                }
+            }
+            Err(format!("the source deletes the records of {at} faster than the command compares them").into())
+        },
+    )?;
+    let differences = names.iter().zip(&verdicts).filter_map(|(at, verdict)| Some(format!("{at}: {}", verdict.as_ref().err()?)));
+    let differences: Vec<String> = differences.collect();
+    if !differences.is_empty() {
+        differences.iter().for_each(|difference| eprintln!("error: {}", ottla_client::printable(difference)));
+        return Err(format!("the copy differs from its source; {REMEDY}").into());
+    }
+    Ok(verdicts.into_iter().flatten().sum())
+}

@@ -1,0 +1,150 @@
+//! The two clusters of an adoption, and how their topics relate.
+
+use crate::cluster::Cluster;
+use crate::error::{Error, Result};
+use crate::parallel::Threads;
+use crate::topics::{Selection, Topic};
+use ottla_client::{Client, ClientFile, Retries, TopicPartition};
+use ottla_tools::cli::{Reach, host_and_port, print_notice};
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+pub(super) const NOTHING_ADOPTED: &str =
+    "no such topic is being adopted: `ottla adopt --from HOST:PORT` has not begun, or is finished";
+pub(super) const REMEDY: &str =
+    "delete the topic in Ottla to copy it again, or keep the copy with `ottla adopt finish --without-source --topic NAME`";
+
+#[derive(Debug, clap::Args)]
+pub(super) struct Options {
+    /// Addresses of Kafka's brokers, separated by commas. The commands status, verify and finish remember them.
+    #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', value_parser = host_and_port)]
+    pub from: Vec<String>,
+    /// A Kafka client's properties file with the settings for TLS and SASL at the source. --command-config has those for Ottla.
+    #[arg(long, value_name = "FILE", value_parser = |path: &str| ClientFile::read(Path::new(path)))]
+    from_config: Option<ClientFile>,
+    #[command(flatten)]
+    pub selection: Selection,
+    #[command(flatten)]
+    pub threads: Threads,
+    #[command(flatten)]
+    pub reach: Reach,
+}
+
+#[derive(Debug)]
+pub(super) struct Clusters {
+    pub source: Cluster,
+    pub target: Cluster,
+}
+
+/// A topic that is being adopted.
+#[derive(Clone, Debug)]
+pub(super) struct Pair {
+    pub original: Topic,
+    pub copy: Topic,
+}
+
+/// The selected topics of both clusters.
+#[derive(Debug, Default)]
+pub(super) struct Survey {
+    /// Only the source has them.
+    pub new: Vec<Topic>,
+    pub followed: Vec<Pair>,
+    /// The copies whose original is gone, with the reason.
+    pub stopped: BTreeMap<String, &'static str>,
+    /// Ottla has another topic of this name, or has finished its adoption.
+    pub taken: Vec<Topic>,
+}
+
+/// The id of the original and the source's address, if the topic is being adopted.
+pub(super) fn origin(copy: &Topic) -> Option<(&str, &str)> {
+    copy.import()?.strip_prefix("adopt ")?.split_once(' ')
+}
+
+impl Options {
+    pub(super) fn clusters(&self) -> Clusters {
+        let security = self.from_config.clone().unwrap_or_default().security;
+        let source = Client::new(self.from.clone(), security, self.reach.patience()).named("ottla-adopt").on_notice(print_notice);
+        Clusters { source: Cluster::new(source), target: Cluster::target(&self.reach) }
+    }
+
+    /// The setting `ottla.import` for a copy of this topic.
+    pub(super) fn origin_of(&self, original: &Topic) -> String {
+        format!("adopt {} {}", original.id, self.from.join(","))
+    }
+
+    /// Takes the source's address from the copies, unless the user has named it.
+    pub(super) fn with_source(mut self) -> Result<Options> {
+        let copies = Cluster::target(&self.reach).topics(&self.selection)?;
+        let addresses: BTreeSet<&str> = copies.values().filter_map(origin).map(|(_, address)| address).collect();
+        let address = addresses.first().ok_or(NOTHING_ADOPTED)?;
+        self.selection.check("the adoption", copies.values())?;
+        if self.from.is_empty() {
+            if addresses.len() > 1 {
+                return Err("the topics come from several addresses; name one with --from".into());
+            }
+            self.from = address.split(',').map(str::to_owned).collect();
+        }
+        Ok(self)
+    }
+}
+
+impl Clusters {
+    /// Retries.
+    pub(super) fn survey(&mut self, selection: &Selection) -> Result<Survey> {
+        let (mut copies, mut survey) = (self.target.topics(selection)?, Survey::default());
+        let originals =
+            self.source.topics(selection).map_err(|error| format!("the source (see --from and --from-config): {error}"))?;
+        for (name, original) in originals {
+            let Some(copy) = copies.remove(&name) else {
+                survey.new.push(original);
+                continue;
+            };
+            match origin(&copy) {
+                Some((id, _)) if id == original.id => survey.followed.push(Pair { original, copy }),
+                Some(_) => drop(survey.stopped.insert(name, "the source has recreated the topic")),
+                None => survey.taken.push(original),
+            }
+        }
+        let orphans = copies.into_iter().filter(|(_, copy)| origin(copy).is_some());
+        survey.stopped.extend(orphans.map(|(name, _)| (name, "the source has deleted the topic")));
+        Ok(survey)
+    }
+
+    /// As [`Cluster::retry`].
+    pub(super) fn retry<T>(&mut self, mut attempt: impl FnMut(&mut Clusters) -> Result<T>) -> Result<T> {
+        let mut retries = Retries::new(&self.target.client, self.target.client.patience());
+        loop {
+            match attempt(self) {
+                Err(Error::Cluster(failure)) if failure.may_pass() && retries.wait(&failure) => self.forget_leaders(),
+                outcome => return outcome,
+            }
+        }
+    }
+
+    pub(super) fn forget_leaders(&mut self) {
+        self.source.forget_leaders();
+        self.target.forget_leaders();
+    }
+}
+
+impl Survey {
+    /// The partitions that both clusters have.
+    pub(super) fn partitions(&self) -> Vec<(&Pair, TopicPartition)> {
+        let all = self.followed.iter().flat_map(|pair| pair.copy.partitions().map(move |at| (pair, at)));
+        all.filter(|(pair, at)| at.partition < pair.original.partitions).collect()
+    }
+
+    pub(super) fn originals(&self) -> impl Iterator<Item = &Topic> + Clone {
+        self.new.iter().chain(self.followed.iter().map(|pair| &pair.original)).chain(&self.taken)
+    }
+
+    pub(super) fn require_none_stopped(&self) -> Result<()> {
+        self.stopped
+            .first_key_value()
+            .map_or(Ok(()), |(name, why)| Err(format!("topic {name} has stopped: {why}; {REMEDY}").into()))
+    }
+
+    pub(super) fn follows(&self, topic: &str) -> bool {
+        self.followed.binary_search_by(|pair| pair.copy.name.as_str().cmp(topic)).is_ok()
+    }
+}

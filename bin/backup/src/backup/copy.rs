@@ -1,0 +1,220 @@
+//! Copies partitions into objects, in passes. Each pass continues where the last one, or the last backup, has ended.
+//!
+//! A compacted topic does not continue an earlier backup, because tombstones and markers may have come and gone since then. The
+//! command reads it again. Objects are named by their content, so it still writes only those that have changed.
+
+use super::manifest::{Manifest, SavedLog, SavedObject, SavedTopic, folder};
+use super::repository::{Listing, Repository};
+use crate::cluster::Cluster;
+use crate::error::Result;
+use crate::fetch::Batch;
+use crate::parallel::{locked, read_ahead};
+use crate::progress::Progress;
+use crate::topics::Topic;
+use bytes::Bytes;
+use ottla_client::TopicPartition;
+use ottla_core::protocol::ErrorCode;
+use ottla_store::{SEGMENT_OBJECT_BYTES, SegmentObject};
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+
+/// The draft is written at most so often, and takes at most a twentieth of one thread's time.
+const DRAFT_INTERVAL: Duration = Duration::from_secs(5);
+const DRAFT_REST: u32 = 20;
+
+/// The state of one run, which its threads share.
+pub(super) struct Copier<'a> {
+    repository: &'a Repository,
+    /// The objects that need no second write.
+    trusted: Option<Listing>,
+    /// By their folders.
+    logs: Mutex<BTreeMap<String, SavedLog>>,
+    /// When the last pass over each compacted partition began.
+    read_at: Mutex<BTreeMap<String, Instant>>,
+    draft_due: Mutex<Instant>,
+    progress: Progress,
+    written: AtomicU64,
+}
+
+/// Batches for one object.
+struct Chunk {
+    object: SegmentObject,
+    bytes: Bytes,
+    last_crc: u32,
+    records: i64,
+}
+
+impl<'a> Copier<'a> {
+    /// A copier that writes everything again. It continues only an interrupted run of this kind.
+    pub(super) fn full(repository: &'a Repository) -> Result<Copier<'a>> {
+        let draft = repository.draft()?.filter(|draft| draft.is_full);
+        Ok(Copier { trusted: None, ..Copier::after(repository, draft.into_iter())? })
+    }
+
+    /// A copier that builds on the objects of the place.
+    pub(super) fn incremental(repository: &'a Repository) -> Result<Copier<'a>> {
+        match repository.draft()? {
+            Some(draft) if draft.is_full => Copier::full(repository),
+            draft => Copier::after(repository, repository.predecessors()?.into_iter().chain(draft)),
+        }
+    }
+
+    fn after(repository: &'a Repository, predecessors: impl Iterator<Item = Manifest>) -> Result<Copier<'a>> {
+        let (listing, mut logs) = (repository.objects()?, BTreeMap::new());
+        for SavedTopic { topic, logs: saved } in predecessors.flat_map(|manifest| manifest.topics) {
+            let saved = (0..).map(|number| folder(&topic, number)).zip(saved).filter(|_| !topic.is_compacted());
+            logs.extend(saved.filter(|(folder, log)| log.objects.iter().all(|object| listing.has(folder, &object.get()))));
+        }
+        Ok(Copier {
+            repository,
+            trusted: Some(listing),
+            logs: Mutex::new(logs),
+            read_at: Mutex::default(),
+            draft_due: Mutex::new(Instant::now()),
+            progress: Progress::new("read"),
+            written: AtomicU64::new(0),
+        })
+    }
+
+    /// Bytes of the objects that this run has written.
+    pub(super) fn written(&self) -> u64 {
+        self.written.load(Ordering::Relaxed)
+    }
+
+    /// The topics as far as they are copied.
+    pub(super) fn saved(&self, topics: &[Topic]) -> Vec<SavedTopic> {
+        let logs = locked(&self.logs);
+        let log = |topic, number| logs.get(&folder(topic, number)).cloned().unwrap_or_default();
+        topics
+            .iter()
+            .map(|topic| SavedTopic {
+                topic: topic.clone(),
+                logs: (0..topic.partitions).map(|number| log(topic, number)).collect(),
+            })
+            .collect()
+    }
+
+    /// Writes the draft, if that is due and no other thread does it.
+    pub(super) fn write_draft(&self, topics: &[Topic]) -> Result<()> {
+        let began = Instant::now();
+        if let Ok(mut due) = self.draft_due.try_lock()
+            && *due <= began
+        {
+            self.repository.write_draft(&Manifest {
+                topics: self.saved(topics),
+                is_full: self.trusted.is_none(),
+                ..Manifest::default()
+            })?;
+            *due = Instant::now() + DRAFT_INTERVAL.max(began.elapsed() * DRAFT_REST);
+        }
+        Ok(())
+    }
+
+    /// Adds the offsets that a partition lacks to the work of the progress lines.
+    pub(super) fn expect(&self, topic: &Topic, at: &TopicPartition, extent: &Range<i64>) {
+        let end = self.with_log(&folder(topic, at.partition), |log| log.end);
+        self.progress.expect(extent.end.abs_diff(end.clamp(extent.start, extent.end)));
+    }
+
+    /// Copies a partition up to the end of `extent`. Returns whether each new offset still had its record. If not, a record after that
+    /// end may have replaced it, or its consumer may have deleted it.
+    pub(super) fn copy(
+        &self,
+        cluster: &mut Cluster,
+        all: &[Topic],
+        topic: &Topic,
+        at: &TopicPartition,
+        extent: Range<i64>,
+    ) -> Result<bool> {
+        let (folder, began) = (folder(topic, at.partition), Instant::now());
+        let read_at = if topic.is_compacted() { locked(&self.read_at).insert(folder.clone(), began) } else { None };
+        let (end, last_crc) = self.with_log(&folder, |log| (log.end, log.last_crc));
+        let continues = extent.start < end
+            && end <= extent.end
+            && if topic.is_compacted() { read_at.is_some() } else { has_batch(cluster, at, end - 1, last_crc)? };
+        let from = if continues { end } else { extent.start };
+        self.with_log(&folder, |log| {
+            log.objects.retain(|object| continues && object.get().end_offset > extent.start);
+            (log.start, log.end) = (extent.start, from);
+        });
+        let is_whole = match self.write_objects(cluster, all, &folder, at, from..extent.end) {
+            Err(error) if error.is(ErrorCode::OffsetOutOfRange) => false,
+            is_whole => is_whole?,
+        };
+        let horizon = Duration::from_millis(topic.setting("delete.retention.ms").and_then(|ms| ms.parse().ok()).unwrap_or(0));
+        // After this time, a gap may have had the tombstone or the marker of a record that the copy has.
+        let is_doubtful =
+            !is_whole && topic.is_compacted() && read_at.filter(|_| continues).unwrap_or(began).elapsed() >= horizon;
+        if is_doubtful && (continues || !self.reads_the_same(cluster, &folder, at, extent)) {
+            self.with_log(&folder, |log| *log = SavedLog::default());
+        }
+        Ok(is_whole)
+    }
+
+    fn write_objects(
+        &self,
+        cluster: &mut Cluster,
+        all: &[Topic],
+        folder: &str,
+        at: &TopicPartition,
+        offsets: Range<i64>,
+    ) -> Result<bool> {
+        if offsets.is_empty() {
+            return Ok(true);
+        }
+        let (mut batches, mut end, mut is_whole) = (cluster.batches(at, offsets.clone()), offsets.start, true);
+        read_ahead(std::iter::from_fn(|| next_chunk(&mut batches).transpose()), |Chunk { object, bytes, last_crc, records }| {
+            if !self.trusted.as_ref().is_some_and(|trusted| trusted.has(folder, &object)) {
+                self.repository.store.put(&object.name(folder), vec![bytes])?;
+                self.written.fetch_add(object.length, Ordering::Relaxed);
+            }
+            is_whole &= object.base_offset <= end && object.end_offset.saturating_sub(object.base_offset) == records;
+            self.progress.advance(object.end_offset.abs_diff(end), object.length);
+            end = object.end_offset;
+            self.with_log(folder, |log| {
+                log.objects.push(SavedObject::new(object));
+                (log.end, log.last_crc) = (end, last_crc);
+            });
+            self.write_draft(all)
+        })?;
+        self.with_log(folder, |log| log.end = log.end.max(offsets.end));
+        Ok(is_whole && end == offsets.end)
+    }
+
+    /// Whether a second reading makes the same objects, so that no compaction has overtaken the first.
+    fn reads_the_same(&self, cluster: &mut Cluster, folder: &str, at: &TopicPartition, extent: Range<i64>) -> bool {
+        let (objects, mut batches) = (self.with_log(folder, |log| log.objects.clone()), cluster.batches(at, extent));
+        objects.iter().all(|saved| matches!(next_chunk(&mut batches), Ok(Some(chunk)) if chunk.object == saved.get()))
+    }
+
+    fn with_log<T>(&self, folder: &str, work: impl FnOnce(&mut SavedLog) -> T) -> T {
+        work(locked(&self.logs).entry(folder.to_owned()).or_default())
+    }
+}
+
+/// Whether a batch with this CRC ends at the offset `last`. After an unclean election, other records may have these offsets.
+fn has_batch(cluster: &mut Cluster, at: &TopicPartition, last: i64, crc: u32) -> Result<bool> {
+    match cluster.retry(|cluster| cluster.batch_at(at, last)) {
+        Err(error) if error.is(ErrorCode::OffsetOutOfRange) => Ok(false),
+        batch => batch.map(|Batch { header, .. }| (header.offset_last().0, header.crc) == (last, crc)),
+    }
+}
+
+/// The borders depend only on the batches, and not on the responses, so a second run makes the same objects.
+fn next_chunk(batches: &mut impl Iterator<Item = Result<Batch>>) -> Result<Option<Chunk>> {
+    let (mut taken, mut length) = (Vec::new(), 0);
+    while length < SEGMENT_OBJECT_BYTES
+        && let Some(batch) = batches.next().transpose()?
+    {
+        length += batch.bytes.len();
+        taken.push(batch);
+    }
+    let Some((first, last)) = taken.first().zip(taken.last()) else { return Ok(None) };
+    let bytes = Bytes::from(taken.iter().map(|batch| &batch.bytes[..]).collect::<Vec<_>>().concat());
+    let object = SegmentObject::of(first.header.base_offset.0, last.header.offset_end().0, std::slice::from_ref(&bytes));
+    let records = taken.iter().map(|batch| i64::from(batch.header.record_count)).sum();
+    Ok(Some(Chunk { object, bytes, last_crc: last.header.crc, records }))
+}

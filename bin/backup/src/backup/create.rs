@@ -1,0 +1,163 @@
+//! `ottla backup create`: copies nearly all records, then takes a cut, and copies the rest.
+//!
+//! With the cut first, compaction and retention would have the whole time of the copy to remove records that the cut needs.
+
+use super::copy::Copier;
+use super::cut::Cut;
+use super::manifest::Manifest;
+use super::repository::StoreConfig;
+use crate::access::{Users, acl_row};
+use crate::cluster::{Cluster, Extents};
+use crate::error::Result;
+use crate::groups::keep_topics;
+use crate::limits::CUT_ATTEMPTS_MAX;
+use crate::parallel::Threads;
+use crate::progress::{size, warn};
+use crate::topics::{Selection, Topic};
+use ottla_core::protocol::ErrorCode;
+use ottla_tools::cli::{Reach, print};
+use std::time::{Duration, Instant, UNIX_EPOCH};
+
+/// The command takes the cut after a pass that is this short, or after so many passes.
+const SHORT_PASS: Duration = Duration::from_secs(5);
+const PASSES: usize = 3;
+/// The wait after a failed cut grows by this time.
+const CUT_BACKOFF: Duration = Duration::from_millis(300);
+
+#[derive(Debug, clap::Args)]
+pub struct Create {
+    /// A folder, or s3://BUCKET/PREFIX. The command creates a folder, but no bucket.
+    #[arg(long, value_name = "PLACE")]
+    to: String,
+    #[command(flatten)]
+    config: StoreConfig,
+    #[command(flatten)]
+    selection: Selection,
+    /// Write all records again, even those that the place has.
+    #[arg(long)]
+    full: bool,
+    /// Leave out the users and their SCRAM credentials.
+    #[arg(long)]
+    without_users: bool,
+    #[command(flatten)]
+    threads: Threads,
+    #[command(flatten)]
+    reach: Reach,
+}
+
+impl Create {
+    pub(super) fn run(self) -> Result<()> {
+        let cluster = &mut self.cluster();
+        cluster.require_super_user()?;
+        // A refusal should come before hours of copying.
+        self.users(cluster)?;
+        self.selection.check("the cluster", self.topics(cluster)?.iter())?;
+        let repository = self.config.create(&self.to)?;
+        let copier = if self.full { Copier::full(&repository) } else { Copier::incremental(&repository) }?;
+        let (topics, Cut { mut groups, time_ms, .. }) = self.copy_to_a_cut(cluster, &copier)?;
+        keep_topics(&mut groups, |name| topics.binary_search_by(|topic| topic.name.as_str().cmp(name)).is_ok());
+        let manifest = Manifest {
+            cluster: cluster.client.persist(|client| client.metadata(Some(&[])))?.cluster_id.unwrap_or_default().to_string(),
+            time_ms,
+            is_partial: !self.selection.topic.is_empty(),
+            is_full: false,
+            topics: copier.saved(&topics),
+            groups,
+            settings: cluster.settings()?,
+            users: self.users(cluster)?,
+            acls: cluster.acls()?.iter().flatten().map(acl_row).collect(),
+            quotas: cluster.quotas()?,
+        };
+        let id =
+            ottla_system::datetime::format(UNIX_EPOCH + Duration::from_millis(time_ms.unsigned_abs()), "yyyyMMdd-HHmmss-SSS");
+        repository.publish(&id, &manifest)?;
+        let (groups, users, all, new) =
+            (manifest.groups.len(), manifest.users.len(), size(manifest.bytes()), size(copier.written()));
+        eprintln!(
+            "The backup has {} topics, {groups} groups, {users} users and {all} of records. This run wrote {new}.",
+            topics.len()
+        );
+        Ok(print(&format!("{id}\n"))?)
+    }
+
+    fn cluster(&self) -> Cluster {
+        Cluster::new(self.reach.client().named("ottla-backup"))
+    }
+
+    fn users(&self, cluster: &mut Cluster) -> Result<Users> {
+        if self.without_users { Ok(Users::new()) } else { cluster.users() }
+    }
+
+    /// The selected topics, ascending.
+    fn topics(&self, cluster: &mut Cluster) -> Result<Vec<Topic>> {
+        let (topics, importing): (Vec<_>, Vec<_>) =
+            cluster.topics(&self.selection)?.into_values().partition(|topic| topic.import().is_none());
+        importing
+            .iter()
+            .for_each(|topic| warn(format!("the backup leaves out topic {}, because its import is not finished", topic.name)));
+        Ok(topics)
+    }
+
+    fn copy_to_a_cut(&self, cluster: &mut Cluster, copier: &Copier<'_>) -> Result<(Vec<Topic>, Cut)> {
+        let mut attempts = 0;
+        loop {
+            attempts += 1;
+            let outcome = match self.catch_up(cluster, copier) {
+                // A client has deleted a topic meanwhile.
+                Err(error) if error.is(ErrorCode::UnknownTopicOrPartition) => Err(error),
+                Err(error) => return Err(error),
+                Ok(()) => self.finish(cluster, copier),
+            };
+            match outcome {
+                Err(why) if attempts < CUT_ATTEMPTS_MAX => eprintln!("The backup looks for a later moment: {why}."),
+                Err(why) => {
+                    return Err(
+                        format!("the backup found no consistent moment in {attempts} attempts; the last time, {why}").into()
+                    );
+                }
+                Ok(done) => return Ok(done),
+            }
+            std::thread::sleep(CUT_BACKOFF * attempts);
+        }
+    }
+
+    fn catch_up(&self, cluster: &mut Cluster, copier: &Copier<'_>) -> Result<()> {
+        for _ in 0..PASSES {
+            let (began, topics) = (Instant::now(), self.topics(cluster)?);
+            let partitions: Vec<_> = topics.iter().flat_map(Topic::partitions).collect();
+            let is_whole = self.pass(copier, &topics, &cluster.retry(|cluster| cluster.extents(&partitions))?)?;
+            if is_whole && began.elapsed() < SHORT_PASS {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    fn finish(&self, cluster: &mut Cluster, copier: &Copier<'_>) -> Result<(Vec<Topic>, Cut)> {
+        let topics = self.topics(cluster)?;
+        let cut = Cut::take(cluster, &topics)?;
+        cut.check_commits(cluster)?;
+        // A transaction before the cut may have written to a topic that is newer than the list.
+        if !self.topics(cluster)?.iter().map(|topic| &topic.id).eq(topics.iter().map(|topic| &topic.id)) {
+            return Err("a topic was created or deleted".into());
+        }
+        if !self.pass(copier, &topics, &cut.extents)? {
+            return Err("compaction or a deletion removed records before the backup had them".into());
+        }
+        cut.check_leaders(cluster, &topics)?;
+        Ok((topics, cut))
+    }
+
+    /// Copies all partitions. Returns whether each new offset still had its record.
+    fn pass(&self, copier: &Copier<'_>, topics: &[Topic], extents: &Extents) -> Result<bool> {
+        copier.write_draft(topics)?;
+        let partitions: Vec<_> = topics.iter().flat_map(|topic| topic.partitions().map(move |at| (topic, at))).collect();
+        partitions.iter().for_each(|(topic, at)| copier.expect(topic, at, &extents[at]));
+        let whole = self.threads.map(
+            &partitions,
+            || self.cluster(),
+            |cluster, (topic, at)| copier.copy(cluster, topics, topic, at, extents[at].clone()),
+        )?;
+        Ok(!whole.contains(&false))
+    }
+}

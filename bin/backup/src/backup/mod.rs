@@ -1,0 +1,175 @@
+//! `ottla backup`: its commands, and the three that need no cluster.
+
+mod copy;
+mod create;
+mod cut;
+mod manifest;
+mod repository;
+mod restore;
+
+use self::manifest::Manifest;
+use self::repository::{Repository, Source};
+use crate::error::{Result, exit_code};
+use crate::parallel::Threads;
+use crate::progress::{Progress, size};
+use clap::{Args, Subcommand};
+use ottla_store::StoreError;
+use ottla_tools::cli::output::{Report, Section};
+use ottla_tools::cli::{Print, print};
+use std::collections::BTreeSet;
+use std::process::ExitCode;
+
+/// The end of the command's help.
+pub const BACKUP_EXAMPLES: &str = "\
+Examples:
+  ottla backup create --to /mnt/backups
+  ottla backup list --from /mnt/backups
+  ottla backup verify --from /mnt/backups
+  ottla backup restore --from /mnt/backups --topic orders --as orders-restored";
+
+/// A command of `ottla backup`.
+#[derive(Debug, Subcommand)]
+#[non_exhaustive]
+pub enum BackupCommand {
+    /// Back up a running cluster. The command writes only records that the place does not have yet, and prints the backup's id.
+    #[command(after_help = "Example:\n  ottla backup create --to /mnt/backups")]
+    Create(create::Create),
+    /// List the backups in a place, oldest first.
+    #[command(after_help = "Example:\n  ottla backup list --from /mnt/backups")]
+    List(List),
+    /// Read a whole backup, and name each missing or damaged object.
+    #[command(after_help = "Example:\n  ottla backup verify --from /mnt/backups")]
+    Verify(Verify),
+    /// Restore a cluster or some topics. The command never overwrites a topic. If it is interrupted, run it again.
+    #[command(after_help = "Example:\n  ottla backup restore --from /mnt/backups")]
+    Restore(restore::Restore),
+    /// Delete a backup, and the objects that no other backup needs.
+    #[command(after_help = "Example:\n  ottla backup delete --from /mnt/backups --backup 20261229-020000-000")]
+    Delete(Delete),
+}
+
+#[derive(Debug, Args)]
+pub struct List {
+    #[command(flatten)]
+    source: Source,
+    #[command(flatten)]
+    print: Print,
+}
+
+#[derive(Debug, Args)]
+pub struct Verify {
+    #[command(flatten)]
+    source: Source,
+    /// The id of the backup. The default is the newest one.
+    #[arg(long, value_name = "ID")]
+    backup: Option<String>,
+    #[command(flatten)]
+    threads: Threads,
+}
+
+#[derive(Debug, Args)]
+pub struct Delete {
+    #[command(flatten)]
+    source: Source,
+    /// The id of the backup.
+    #[arg(long, value_name = "ID")]
+    backup: String,
+}
+
+impl BackupCommand {
+    /// Runs it.
+    #[must_use]
+    pub fn run(self) -> ExitCode {
+        exit_code(match self {
+            BackupCommand::Create(command) => command.run(),
+            BackupCommand::List(command) => command.run(),
+            BackupCommand::Verify(command) => command.run(),
+            BackupCommand::Restore(command) => command.run(),
+            BackupCommand::Delete(command) => command.run(),
+        })
+    }
+}
+
+impl List {
+    fn run(self) -> Result<()> {
+        let repository = self.source.open()?;
+        let (mut section, mut outcome) =
+            (Section::new("backups", &["id", "cluster", "topics", "groups", "users", "bytes"]), Ok(()));
+        for id in repository.ids()? {
+            match repository.read(&id) {
+                Ok(it) => {
+                    let bytes = i64::try_from(it.bytes()).ok().into();
+                    section.row(vec![
+                        id.into(),
+                        it.cluster.into(),
+                        it.topics.len().into(),
+                        it.groups.len().into(),
+                        it.users.len().into(),
+                        bytes,
+                    ]);
+                }
+                Err(error) => std::mem::replace(&mut outcome, Err(error)).unwrap_or_else(|earlier| eprintln!("error: {earlier}")),
+            }
+        }
+        let mut report = Report::default();
+        report.add(section);
+        self.print.report(&report)?;
+        outcome
+    }
+}
+
+impl Verify {
+    fn run(self) -> Result<()> {
+        let repository = self.source.open()?;
+        let id = repository.choose(self.backup.as_deref())?;
+        let (manifest, progress) = (repository.read(&id)?, Progress::new("verified"));
+        let objects: Vec<_> = manifest.objects().collect();
+        progress.expect(manifest.bytes());
+        let verdicts = self.threads.map(
+            &objects,
+            || (),
+            |(), (folder, object)| {
+                let outcome = repository.batches(folder, object);
+                progress.advance(object.length, object.length);
+                match outcome {
+                    Err(error @ StoreError::Failed(_)) => Err(error.into()),
+                    outcome => Ok(outcome.inspect_err(|error| eprintln!("error: {error}")).is_ok()),
+                }
+            },
+        )?;
+        match verdicts.iter().filter(|is_whole| !**is_whole).count() {
+            0 => Ok(print(&format!("Backup {id} is whole: {} objects, {}.\n", objects.len(), size(manifest.bytes())))?),
+            bad => Err(format!(
+                "backup {id} has {bad} missing or damaged object(s); `ottla backup create --full` makes a backup without them"
+            )
+            .into()),
+        }
+    }
+}
+
+impl Delete {
+    fn run(self) -> Result<()> {
+        let repository = self.source.open()?;
+        let id = repository.choose(Some(&self.backup))?;
+        let unused = unused_objects(&repository, &id)?;
+        // With the objects first, a killed command would leave a backup that looks whole.
+        repository.delete_manifest(&id)?;
+        repository.store.delete(&unused)?;
+        eprintln!("Deleted backup {id} and {} objects.", unused.len());
+        Ok(())
+    }
+}
+
+/// The objects that no backup but this one needs. Unless a backup may be running, they include those that interrupted runs have left.
+fn unused_objects(repository: &Repository, id: &str) -> Result<Vec<String>> {
+    let names = |manifest: Manifest| manifest.objects().map(|(folder, object)| object.name(&folder)).collect::<BTreeSet<_>>();
+    // A run writes its draft before its objects, and its manifest before it deletes the draft. So this order misses no run.
+    let mut unused: BTreeSet<String> = repository.objects()?.names().collect();
+    if let Some(draft) = repository.draft()? {
+        unused = &repository.read(id).map(names).unwrap_or_default() - &names(draft);
+    }
+    for other in repository.ids()?.iter().filter(|other| *other != id) {
+        unused = &unused - &names(repository.read(other)?);
+    }
+    Ok(unused.into_iter().collect())
+}

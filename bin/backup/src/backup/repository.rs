@@ -1,0 +1,179 @@
+//! The backups in one folder or bucket.
+//!
+//! ```text
+//! backups/manifests/<id>                                    a finished backup; the id is its time in UTC
+//! backups/draft                                             the manifest of a backup that runs or was interrupted
+//! backups/topics/<name>/<topic id>/<partition>/<object>     segment objects (see `ottla_store`), which backups share
+//! ```
+//!
+//! Invariant: a manifest appears only after all its objects are durable.
+
+use super::manifest::Manifest;
+use crate::error::{Result, some_of};
+use crate::fetch::{Batch, take_batches};
+use crate::limits::MANIFEST_BYTES_MAX;
+use crate::progress::warn;
+use clap::Args;
+use ottla_store::{BACKUPS, KEYS, Listed, Place, SegmentObject, Store, StoreError, StoreSettings};
+use ottla_system::configuration::read_properties;
+use std::os::unix::fs::DirBuilderExt;
+use std::path::PathBuf;
+
+/// A new backup reads at most so many earlier manifests.
+const PREDECESSORS: usize = 8;
+
+/// The options that name a place with backups.
+#[derive(Debug, Args)]
+pub(super) struct Source {
+    /// The folder with the backups, or s3://BUCKET/PREFIX.
+    #[arg(long, value_name = "PLACE")]
+    from: String,
+    #[command(flatten)]
+    config: StoreConfig,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct StoreConfig {
+    /// A properties file with the settings of a bucket, such as s3.endpoint. Without it, the command reads the variables
+    /// AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION and AWS_ENDPOINT_URL.
+    #[arg(long, value_name = "FILE")]
+    store_config: Option<PathBuf>,
+}
+
+impl Source {
+    pub(super) fn open(&self) -> Result<Repository> {
+        Ok(Repository { store: Store::open(&self.config.settings(&self.from)?)? })
+    }
+}
+
+impl StoreConfig {
+    /// Opens a place, and creates it if it is a folder.
+    pub(super) fn create(&self, place: &str) -> Result<Repository> {
+        let store = Store::create(&self.settings(place)?)?;
+        if let Place::Folder(path) = store.place() {
+            // Other users of the machine must read neither the records nor the credentials.
+            let made = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(path.join(BACKUPS));
+            made.and_then(|()| std::fs::File::open(path)?.sync_all())
+                .map_err(|why| format!("{} can't be written: {why}", path.display()))?;
+        }
+        Ok(Repository { store })
+    }
+
+    /// clap does not parse the place, because its error would repeat a password in a URL.
+    fn settings(&self, place: &str) -> Result<StoreSettings> {
+        let lines = self.store_config.as_deref().map(read_properties).transpose()?.unwrap_or_default();
+        if let Some(line) = lines.iter().find(|line| !KEYS.contains(&line.name.as_str())) {
+            return Err(format!("line {} of the --store-config file must set one of {}", line.number, KEYS.join(", ")).into());
+        }
+        let setting = |name: &str| lines.iter().rfind(|line| line.name == name).map(|line| line.value.clone());
+        Ok(StoreSettings::read(Place::parse(place)?, "", &setting, &|name| std::env::var(name).ok())?)
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct Repository {
+    pub store: Store,
+}
+
+/// The segment objects that a place has, ascending.
+#[derive(Debug, Default)]
+pub(super) struct Listing(Vec<Listed>);
+
+impl Listing {
+    pub(super) fn has(&self, folder: &str, object: &SegmentObject) -> bool {
+        self.0.binary_search(&Listed { name: object.name(folder), length: object.length }).is_ok()
+    }
+
+    pub(super) fn names(self) -> impl Iterator<Item = String> {
+        self.0.into_iter().map(|listed| listed.name)
+    }
+}
+
+fn manifest_name(id: &str) -> String {
+    format!("{BACKUPS}/manifests/{id}")
+}
+
+fn draft_name() -> String {
+    format!("{BACKUPS}/draft")
+}
+
+impl Repository {
+    /// The ids of all backups, oldest first. File managers and editors may have left other files beside them.
+    pub(super) fn ids(&self) -> Result<Vec<String>> {
+        let listed = self.store.list(&format!("{BACKUPS}/manifests"))?;
+        let ids = listed.iter().filter_map(|it| it.name.strip_prefix(&manifest_name("")));
+        Ok(ids.filter(|id| id.bytes().all(|byte| byte.is_ascii_digit() || byte == b'-')).map(str::to_owned).collect())
+    }
+
+    /// The id that the user has named, or else the newest one.
+    pub(super) fn choose(&self, named: Option<&str>) -> Result<String> {
+        let found = self.ids()?.into_iter().rfind(|id| named.is_none_or(|named| named == id));
+        let which = named.map_or(String::new(), |id| format!(" {id}; `ottla backup list` shows the ids"));
+        found.ok_or_else(|| format!("{} has no backup{which}", self.store.place()).into())
+    }
+
+    pub(super) fn read(&self, id: &str) -> Result<Manifest> {
+        let name = &manifest_name(id);
+        Manifest::decode(name, self.store.get(name, MANIFEST_BYTES_MAX)?)
+    }
+
+    /// The draft, unless there is none or it is damaged.
+    pub(super) fn draft(&self) -> Result<Option<Manifest>> {
+        match self.store.get(&draft_name(), MANIFEST_BYTES_MAX) {
+            Err(StoreError::Missing(_) | StoreError::Damaged(_)) => Ok(None),
+            bytes => Ok(Manifest::decode(&draft_name(), bytes?).ok()),
+        }
+    }
+
+    /// The backups that a new one builds on, oldest first: the newest one with all topics, and those after it.
+    pub(super) fn predecessors(&self) -> Result<Vec<Manifest>> {
+        let mut found: Vec<Manifest> = Vec::new();
+        for id in self.ids()?.iter().rev().take(PREDECESSORS) {
+            match self.read(id) {
+                Ok(manifest) => found.insert(0, manifest),
+                Err(error) => warn(format!("{error}, so this backup does not build on it")),
+            }
+            if found.first().is_some_and(|oldest| !oldest.is_partial) {
+                break;
+            }
+        }
+        Ok(found)
+    }
+
+    pub(super) fn write_draft(&self, manifest: &Manifest) -> Result<()> {
+        Ok(self.store.put(&draft_name(), manifest.encode()?)?)
+    }
+
+    pub(super) fn publish(&self, id: &str, manifest: &Manifest) -> Result<()> {
+        self.require_objects(manifest)?;
+        self.store.put(&manifest_name(id), manifest.encode()?)?;
+        Ok(self.store.delete(&[draft_name()])?)
+    }
+
+    pub(super) fn delete_manifest(&self, id: &str) -> Result<()> {
+        Ok(self.store.delete(&[manifest_name(id)])?)
+    }
+
+    pub(super) fn objects(&self) -> Result<Listing> {
+        let listed = self.store.list(&format!("{BACKUPS}/topics"))?;
+        Ok(Listing(listed.into_iter().filter(|listed| SegmentObject::parse(listed).is_some()).collect()))
+    }
+
+    /// Fails unless the place lists each object of the manifest with the right length.
+    pub(super) fn require_objects(&self, manifest: &Manifest) -> Result<()> {
+        let listing = self.objects()?;
+        let missing = manifest.objects().filter(|(folder, object)| !listing.has(folder, object));
+        let missing = some_of(missing.map(|(folder, object)| object.name(&folder)));
+        if missing.is_empty() {
+            Ok(())
+        } else {
+            Err(format!("these objects are missing or have a wrong length: {missing}").into())
+        }
+    }
+
+    /// Reads an object, and checks it and its batches.
+    pub(super) fn batches(&self, folder: &str, object: &SegmentObject) -> std::result::Result<Vec<Batch>, StoreError> {
+        let mut bytes = self.store.get_segment(folder, object)?;
+        take_batches(&mut bytes).ok().filter(|_| bytes.is_empty()).ok_or_else(|| StoreError::Damaged(object.name(folder)))
+    }
+}

@@ -1,0 +1,179 @@
+//! `ottla backup restore`: imports the topics of a backup, and then opens them all.
+//!
+//! The setting `ottla.import` of a topic names the backup and the original. A second run continues such a topic at the ends of its
+//! partitions, and refuses every other topic of that name.
+
+use super::manifest::{Manifest, SavedLog, SavedObject, folder};
+use super::repository::{Repository, Source};
+use crate::access::acl_of;
+use crate::cluster::Cluster;
+use crate::error::{Result, some_of};
+use crate::groups::{ActiveGroups, keep_topics};
+use crate::parallel::{Threads, read_ahead};
+use crate::progress::{Progress, size, warn};
+use crate::target::{Replication, portable};
+use crate::topics::{Selection, Topic};
+use ottla_client::TopicPartition;
+use ottla_core::ids::Offset;
+use ottla_core::record::ImportRun;
+use ottla_tools::cli::{Reach, key_and_value};
+
+#[derive(Debug, clap::Args)]
+pub struct Restore {
+    #[command(flatten)]
+    source: Source,
+    /// The id of the backup. The default is the newest one.
+    #[arg(long, value_name = "ID")]
+    backup: Option<String>,
+    #[command(flatten)]
+    selection: Selection,
+    /// Give the one topic of --topic this name.
+    #[arg(long = "as", value_name = "NAME", requires = "topic")]
+    new_name: Option<String>,
+    /// Give each restored topic this setting, such as retention.ms=-1. Repeat the option for more settings.
+    #[arg(long = "config", value_name = "KEY=VALUE", value_parser = key_and_value)]
+    settings: Vec<(String, String)>,
+    #[command(flatten)]
+    replication: Replication,
+    #[command(flatten)]
+    active: ActiveGroups,
+    #[command(flatten)]
+    threads: Threads,
+    #[command(flatten)]
+    reach: Reach,
+}
+
+impl Restore {
+    pub(super) fn run(self) -> Result<()> {
+        let repository = self.source.open()?;
+        let id = repository.choose(self.backup.as_deref())?;
+        let manifest = self.select(repository.read(&id)?)?;
+        repository.require_objects(&manifest)?;
+        let topics: Vec<Topic> = manifest.topics.iter().map(|saved| self.copy_of(&saved.topic)).collect::<Result<_>>()?;
+        let cluster = &mut Cluster::target(&self.reach);
+        cluster.require_super_user()?;
+        topics.iter().for_each(|topic| warn_of_retention(topic, manifest.time_ms));
+        self.prepare(cluster, &id, &manifest, &topics)?;
+        eprintln!("Restoring {} from backup {id}.", size(manifest.bytes()));
+        self.import(&repository, &manifest, &topics)
+            .map_err(|error| format!("{error}. The topics refuse producers until a restore finishes"))?;
+        self.active.check("in this cluster", &cluster.set_offsets(&manifest.groups)?)?;
+        cluster.add_users(&manifest.users)?;
+        // Earlier, a quota would slow the import down.
+        cluster.add_quotas(&manifest.quotas)?;
+        cluster.open(&topics.iter().map(|topic| topic.name.as_str()).collect::<Vec<_>>())?;
+        eprintln!("Restored {} topics, {} groups and {} users.", topics.len(), manifest.groups.len(), manifest.users.len());
+        Ok(())
+    }
+
+    /// The part of a backup that the user wants. Named topics come only with their groups' offsets.
+    fn select(&self, mut manifest: Manifest) -> Result<Manifest> {
+        self.selection.check("the backup", manifest.topics.iter().map(|saved| &saved.topic))?;
+        manifest.topics.retain(|saved| self.selection.has(&saved.topic.name));
+        keep_topics(&mut manifest.groups, |topic| self.selection.has(topic));
+        if self.selection.topic.is_empty() {
+            if manifest.is_partial {
+                warn("this backup has only chosen topics; `ottla backup list` shows the other backups".to_owned());
+            }
+            return Ok(manifest);
+        }
+        let Manifest { time_ms, topics, mut groups, .. } = manifest;
+        if let Some(name) = &self.new_name {
+            if topics.len() != 1 {
+                return Err(format!("--as needs exactly one topic, but --topic selects {}", topics.len()).into());
+            }
+            for group in groups.values_mut() {
+                group.offsets = std::mem::take(&mut group.offsets).into_values().map(|offsets| (name.clone(), offsets)).collect();
+            }
+        }
+        Ok(Manifest { time_ms, topics, groups, ..Manifest::default() })
+    }
+
+    fn copy_of(&self, original: &Topic) -> Result<Topic> {
+        let mut topic = Topic { name: self.new_name.as_ref().unwrap_or(&original.name).clone(), ..original.clone() };
+        for (name, value) in &self.settings {
+            topic.inherited.remove(name);
+            topic.settings.insert(name.clone(), portable(name, value).map_err(|why| format!("--config {name}: {why}"))?);
+        }
+        Ok(topic)
+    }
+
+    /// Creates the topics, after the ACLs that protect them and the settings that they inherit.
+    fn prepare(&self, cluster: &mut Cluster, id: &str, manifest: &Manifest, topics: &[Topic]) -> Result<()> {
+        // With `id=`, a new cluster gives the topic its old id. Queries of `ottla sql` would otherwise read it again.
+        let word = if self.new_name.is_some() { "of" } else { "id" };
+        let (present, origin) =
+            (cluster.topics(&Selection::default())?, |topic: &Topic| format!("backup {id} {word}={}", topic.id));
+        let taken = topics.iter().filter_map(|topic| present.get(&topic.name).filter(|own| own.import() != Some(&origin(topic))));
+        let taken =
+            some_of(taken.map(|own| own.import().map_or(own.name.clone(), |from| format!("{} (unfinished: {from})", own.name))));
+        if !taken.is_empty() {
+            let ways = "delete them, leave them out with --exclude-topic, or restore one with --topic NAME --as NEW";
+            return Err(format!("a restore never overwrites a topic, and the cluster has {taken}; {ways}").into());
+        }
+        cluster.add_acls(
+            &manifest.acls.iter().map(acl_of).collect::<Option<_>>().ok_or("the backup has an ACL of an unknown kind")?,
+        )?;
+        cluster.add_settings(&manifest.settings)?;
+        let prepare = |cluster: &mut Cluster, topic: &Topic| {
+            let copy = present
+                .get(&topic.name)
+                .cloned()
+                .map_or_else(|| cluster.create_copy(topic, &origin(topic), self.replication), Ok)?;
+            cluster.align(topic, &copy)
+        };
+        self.threads.map(topics, || Cluster::target(&self.reach), prepare).map(drop)
+    }
+
+    fn import(&self, repository: &Repository, manifest: &Manifest, topics: &[Topic]) -> Result<()> {
+        let (mut logs, progress) = (Vec::new(), Progress::new("restored"));
+        progress.expect(manifest.bytes());
+        for (saved, topic) in manifest.topics.iter().zip(topics) {
+            logs.extend(topic.partitions().zip(&saved.logs).map(|(at, log)| (folder(&saved.topic, at.partition), at, log)));
+        }
+        let target = || Cluster::target(&self.reach);
+        self.threads
+            .map(&logs, target, |cluster, (folder, at, log)| import_log(cluster, repository, folder, at, log, &progress))
+            .map(drop)
+    }
+}
+
+fn import_log(
+    cluster: &mut Cluster,
+    repository: &Repository,
+    folder: &str,
+    at: &TopicPartition,
+    log: &SavedLog,
+    progress: &Progress,
+) -> Result<()> {
+    let mut end = Offset(cluster.retry(|cluster| cluster.extent(at))?.end);
+    let (done, rest) = log.objects.split_at(log.objects.partition_point(|object| object.get().end_offset <= end.0));
+    progress.advance(done.iter().map(|object| object.get().length).sum(), 0);
+    let objects = rest.iter().map(SavedObject::get).map(|object| Ok((object.length, repository.batches(folder, &object)?)));
+    read_ahead(objects, |(length, batches)| {
+        let mut run = ImportRun::new(end);
+        batches.into_iter().try_for_each(|batch| run.push(&batch.header, batch.bytes)).map_err(|why| format!("{at}: {why}"))?;
+        end = cluster.import(at, run)?;
+        progress.advance(length, length);
+        Ok(())
+    })?;
+    let mut run = ImportRun::new(end);
+    run.skip_to(Offset(log.end))?;
+    let end = cluster.import(at, run)?;
+    if log.start > 0 {
+        cluster.client.delete_records(&at.topic, at.partition, log.start)?;
+    }
+    cluster.abort_and_end_import(at, end).map(drop)
+}
+
+fn warn_of_retention(topic: &Topic, backup_ms: i64) {
+    let age_ms = ottla_system::datetime::now_ms().saturating_sub(backup_ms);
+    let is_over = topic.setting("retention.ms").and_then(|ms| ms.parse().ok()).is_some_and(|ms| (0..age_ms).contains(&ms));
+    if is_over && topic.setting("cleanup.policy").is_some_and(|policy| policy.contains("delete")) {
+        let remedy = "to keep them, stop the command and add --config retention.ms=-1";
+        warn(format!(
+            "the backup is older than the retention.ms of topic {}, so the brokers will delete its records; {remedy}",
+            topic.name
+        ));
+    }
+}

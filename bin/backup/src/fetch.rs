@@ -1,0 +1,117 @@
+//! Reads whole batches as they lie in a log, with markers and aborted records. No batch leaves this file before its CRC is checked.
+
+use crate::cluster::{Cluster, Leader, passing};
+use crate::error::Result;
+use crate::limits::FETCH_BYTES_MAX;
+use bytes::Bytes;
+use ottla_client::machines::fetch::{Options, request};
+use ottla_client::{Failure, Target, TopicPartition};
+use ottla_core::protocol::messages::fetch::response::Partitions;
+use ottla_core::record::{BatchHeader, HeaderFault, ScanFault, verify_batch};
+use std::collections::{BTreeMap, VecDeque};
+use std::ops::Range;
+
+/// All formats of batches have their magic byte here.
+const MAGIC_AT: usize = 16;
+
+#[derive(Clone, Debug)]
+pub(crate) struct Batch {
+    pub header: BatchHeader,
+    /// With the header.
+    pub bytes: Bytes,
+}
+
+/// A leader's answer about one partition.
+#[derive(Debug)]
+pub(crate) struct Fetched {
+    /// The first one may begin before the offset that was asked for.
+    pub batches: Vec<Batch>,
+    pub log_start: i64,
+    pub has_open_transaction: bool,
+}
+
+/// Takes all whole batches off `bytes`.
+pub(crate) fn take_batches(bytes: &mut Bytes) -> std::result::Result<Vec<Batch>, String> {
+    let mut batches = Vec::new();
+    loop {
+        match verify_batch(bytes) {
+            Ok(header) => batches.push(Batch { header, bytes: bytes.split_to(header.total_len()) }),
+            Err(_) if matches!(bytes.get(MAGIC_AT), Some(0 | 1)) => {
+                return Err("it has a format from before Kafka 0.11, which Ottla does not store".to_owned());
+            }
+            Err(ScanFault::Cut { .. } | ScanFault::Header(HeaderFault::Cut)) => return Ok(batches),
+            Err(fault) => return Err(fault.to_string()),
+        }
+    }
+}
+
+impl Cluster {
+    /// Fetches once from partitions of one broker. A partition fails if its leader's epoch has changed. A broker that throttles the
+    /// client may leave partitions out.
+    pub(crate) fn fetch(
+        &mut self,
+        asked: &[(TopicPartition, i64, Leader)],
+        bytes: i32,
+    ) -> Result<BTreeMap<TopicPartition, Result<Fetched>>> {
+        let Some((_, _, leader)) = asked.first() else { return Ok(BTreeMap::new()) };
+        let positions: Vec<_> = asked.iter().map(|(at, offset, _)| (at.clone(), *offset)).collect();
+        let mut request = request(&positions, Options { is_committed: false, wait_ms: 100, bytes, partition_bytes: bytes });
+        for (partition, (_, _, leader)) in request.topics.iter_mut().flat_map(|topic| &mut topic.partitions).zip(asked) {
+            partition.current_leader_epoch = leader.epoch;
+        }
+        let response = self.client.ask(Target::Broker(leader.broker), &request)?;
+        Failure::check(response.error_code, None, || "a fetch".to_owned())?;
+        let (mut positions, mut answers) = (BTreeMap::from_iter(positions), BTreeMap::new());
+        for topic in response.responses {
+            for partition in topic.partitions {
+                if let Some((at, offset)) = positions.remove_entry(&TopicPartition::new(&topic.topic, partition.partition_index))
+                {
+                    answers.insert(at.clone(), read(&at, offset, partition));
+                }
+            }
+        }
+        Ok(answers)
+    }
+
+    pub(crate) fn fetch_one(&mut self, at: &TopicPartition, offset: i64, bytes: i32) -> Result<Fetched> {
+        let leader = self.leader(at)?;
+        self.fetch(&[(at.clone(), offset, leader)], bytes)?.remove(at).unwrap_or_else(|| Err(passing(at)))
+    }
+
+    /// At least one batch from an offset before the partition's end.
+    fn batches_from(&mut self, at: &TopicPartition, offset: i64, bytes: i32) -> Result<Vec<Batch>> {
+        let batches = self.fetch_one(at, offset, bytes)?.batches;
+        if batches.is_empty() { Err(passing(format_args!("offset {offset} of {at}"))) } else { Ok(batches) }
+    }
+
+    /// The batch that has this offset, or else the next one.
+    pub(crate) fn batch_at(&mut self, at: &TopicPartition, offset: i64) -> Result<Batch> {
+        Ok(self.batches_from(at, offset, 1)?.swap_remove(0))
+    }
+
+    /// The batches that have these offsets. Retries, and ends after an error.
+    pub(crate) fn batches(&mut self, at: &TopicPartition, mut offsets: Range<i64>) -> impl Iterator<Item = Result<Batch>> {
+        let mut ready = VecDeque::new();
+        std::iter::from_fn(move || {
+            if ready.is_empty() && !offsets.is_empty() {
+                let from = std::mem::replace(&mut offsets.start, i64::MAX);
+                match self.retry(|cluster| cluster.batches_from(at, from, FETCH_BYTES_MAX)) {
+                    Ok(batches) => ready = batches.into(),
+                    Err(error) => return Some(Err(error)),
+                }
+            }
+            let batch = ready.pop_front()?;
+            offsets.start = batch.header.offset_end().0;
+            (batch.header.base_offset.0 < offsets.end).then_some(Ok(batch))
+        })
+    }
+}
+
+fn read(at: &TopicPartition, offset: i64, answer: Partitions) -> Result<Fetched> {
+    Failure::check(answer.error_code, None, || format!("offset {offset} of {at}"))?;
+    let batches = take_batches(&mut answer.records.unwrap_or_default().into_bytes());
+    let mut batches = batches.map_err(|why| format!("{at}: a batch from offset {offset} on can't be copied: {why}"))?;
+    batches.retain(|batch| batch.header.offset_end().0 > offset);
+    let has_open_transaction = (0..answer.high_watermark).contains(&answer.last_stable_offset);
+    Ok(Fetched { batches, log_start: answer.log_start_offset, has_open_transaction })
+}

@@ -1,0 +1,197 @@
+//! Reads and writes the offsets of consumer groups, streams groups and share groups.
+//!
+//! An offset keeps its metadata, in which Kafka Streams stores its stream time. It loses its leader epoch: a consumer would compare
+//! that with the epochs of the new cluster, and take the difference for a truncation.
+
+use crate::cluster::{Cluster, passing};
+use crate::error::{Result, some_of};
+use crate::progress::warn;
+use ottla_client::{Failure, Target};
+use ottla_core::controller::CONSUMER_OFFSETS;
+use ottla_core::protocol::messages::{alter_share_group_offsets as alter_share, describe_share_group_offsets as describe_share};
+use ottla_core::protocol::messages::{offset_commit, offset_fetch};
+use ottla_core::protocol::{ErrorCode, Text};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+const GROUPS_PER_REQUEST: usize = 200;
+/// A coordinator answers so if a group of this name has members, or is of another type.
+const IN_USE: [ErrorCode; 4] =
+    [ErrorCode::UnknownMemberId, ErrorCode::IllegalGeneration, ErrorCode::NonEmptyGroup, ErrorCode::GroupIdNotFound];
+
+pub(crate) type Groups = BTreeMap<String, Group>;
+
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Group {
+    pub is_share: bool,
+    #[serde(skip)]
+    pub has_members: bool,
+    /// The offset and its metadata, by topic and partition.
+    pub offsets: BTreeMap<String, BTreeMap<i32, (i64, String)>>,
+}
+
+impl Group {
+    fn add(&mut self, topic: &str, partition: i32, offset: i64, metadata: &str) {
+        if offset >= 0 {
+            self.offsets.entry(topic.to_owned()).or_default().insert(partition, (offset, metadata.to_owned()));
+        }
+    }
+}
+
+/// Drops the offsets of other topics, and the groups that have none left.
+pub(crate) fn keep_topics(groups: &mut Groups, is_kept: impl Fn(&str) -> bool) {
+    groups.retain(|_, group| {
+        group.offsets.retain(|topic, offsets| !offsets.is_empty() && is_kept(topic));
+        !group.offsets.is_empty()
+    });
+}
+
+/// Fails on an error, unless the group or the topic was just deleted.
+fn check(code: i16, group: &str) -> Result<()> {
+    let gone = [ErrorCode::GroupIdNotFound, ErrorCode::UnknownTopicOrPartition, ErrorCode::UnknownTopicId].map(ErrorCode::code);
+    if gone.contains(&code) { Ok(()) } else { Ok(Failure::check(code, None, || format!("the offsets of group {group}"))?) }
+}
+
+/// The option `--ignore-active-groups`.
+#[derive(Clone, Copy, Debug, clap::Args)]
+pub(crate) struct ActiveGroups {
+    /// Go on although groups have members. Such a group may skip or repeat records.
+    #[arg(long)]
+    ignore_active_groups: bool,
+}
+
+impl ActiveGroups {
+    /// Fails if there are such groups in this cluster, or only warns.
+    pub(crate) fn check(self, cluster: &str, groups: &[String]) -> Result<()> {
+        let sentence = format!("the offsets of these groups can't move, because they are in use {cluster}: {}", some_of(groups));
+        if !groups.is_empty() && !self.ignore_active_groups {
+            let remedy =
+                "stop their members, wait for their session timeout and run the command again, or add --ignore-active-groups";
+            return Err(format!("{sentence}; {remedy}").into());
+        }
+        if !groups.is_empty() {
+            warn(sentence);
+        }
+        Ok(())
+    }
+}
+
+/// Whether a listing waits for the offsets of open transactions.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Pending {
+    Ignore,
+    Await,
+}
+
+impl Cluster {
+    /// All groups with their offsets. It sends no FindCoordinator, which would create a topic in a cluster without groups.
+    pub(crate) fn groups(&mut self, pending: Pending) -> Result<Groups> {
+        let (coordinators, brokers) = (self.load_leaders(Some(&[CONSUMER_OFFSETS]))?, self.brokers()?);
+        let mut groups = Groups::new();
+        for broker in &brokers {
+            let (mut sharing, mut others) = (Vec::new(), Vec::new());
+            for listed in self.client.groups_at(*broker, &[], &[])? {
+                let is_share = listed.group_type.eq_ignore_ascii_case("share");
+                let has_members = !["Empty", "Dead"].contains(&listed.group_state.as_str());
+                groups.insert(listed.group_id.to_string(), Group { is_share, has_members, ..Group::default() });
+                if is_share { sharing.push(listed.group_id) } else { others.push(listed.group_id) }
+            }
+            others.chunks(GROUPS_PER_REQUEST).try_for_each(|ids| self.add_offsets(*broker, ids, pending, &mut groups))?;
+            sharing.chunks(GROUPS_PER_REQUEST).try_for_each(|ids| self.add_share_offsets(*broker, ids, &mut groups))?;
+        }
+        // No broker lists the groups of a coordinator that is away or moves.
+        let is_whole = coordinators.values().all(|leader| brokers.contains(&leader.broker));
+        if is_whole && coordinators == self.load_leaders(Some(&[CONSUMER_OFFSETS]))? {
+            Ok(groups)
+        } else {
+            Err(passing("a group coordinator"))
+        }
+    }
+
+    fn add_offsets(&mut self, broker: i32, ids: &[Text], pending: Pending, groups: &mut Groups) -> Result<()> {
+        let one = |id: &Text| offset_fetch::request::Groups { group_id: id.clone(), topics: None, ..Default::default() };
+        let request = offset_fetch::Request {
+            groups: ids.iter().map(one).collect(),
+            require_stable: pending == Pending::Await,
+            ..Default::default()
+        };
+        for answer in self.client.ask(Target::Broker(broker), &request)?.groups {
+            check(answer.error_code, &answer.group_id)?;
+            let group = groups.entry(answer.group_id.to_string()).or_default();
+            for (topic, one) in answer.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |one| (topic, one))) {
+                check(one.error_code, &answer.group_id)?;
+                group.add(&topic.name, one.partition_index, one.committed_offset, one.metadata.as_deref().unwrap_or_default());
+            }
+        }
+        Ok(())
+    }
+
+    /// `Client::share_offsets_at` hides the errors of single partitions, so a copy could lack their offsets.
+    fn add_share_offsets(&mut self, broker: i32, ids: &[Text], groups: &mut Groups) -> Result<()> {
+        let one = |id: &Text| describe_share::request::Groups { group_id: id.clone(), topics: None };
+        let request = describe_share::Request { groups: ids.iter().map(one).collect() };
+        for answer in self.client.ask(Target::Broker(broker), &request)?.groups {
+            check(answer.error_code, &answer.group_id)?;
+            let group = groups.entry(answer.group_id.to_string()).or_default();
+            for (topic, one) in answer.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |one| (topic, one))) {
+                check(one.error_code, &answer.group_id)?;
+                group.add(&topic.topic_name, one.partition_index, one.start_offset, "");
+            }
+        }
+        Ok(())
+    }
+
+    /// Sets the offsets of groups. Returns those that are in use, which keep their own offsets. Retries.
+    pub(crate) fn set_offsets(&mut self, groups: &Groups) -> Result<Vec<String>> {
+        let mut in_use = Vec::new();
+        for (id, group) in groups {
+            let outcome = self.retry(|cluster| {
+                let coordinator = Target::Broker(cluster.client.coordinator(id)?);
+                let codes = if group.is_share {
+                    cluster.alter_share(coordinator, id, group)
+                } else {
+                    cluster.commit(coordinator, id, group)
+                }?;
+                Ok(codes.into_iter().try_for_each(|code| Failure::check(code, None, || format!("the offsets of group {id}")))?)
+            });
+            match outcome {
+                Err(error) if IN_USE.into_iter().any(|code| error.is(code)) => in_use.push(id.clone()),
+                outcome => outcome?,
+            }
+        }
+        Ok(in_use)
+    }
+
+    /// Returns all error codes of the answer.
+    fn commit(&mut self, coordinator: Target, id: &str, group: &Group) -> Result<Vec<i16>> {
+        use offset_commit::request::{Partitions, Topics};
+        let partition = |(number, (offset, metadata)): (&i32, &(i64, String))| Partitions {
+            partition_index: *number,
+            committed_offset: *offset,
+            committed_leader_epoch: -1,
+            committed_metadata: Some(metadata.into()),
+        };
+        let topics = group.offsets.iter().map(|(name, all)| Topics {
+            name: name.into(),
+            partitions: all.iter().map(partition).collect(),
+            ..Default::default()
+        });
+        let answer = self
+            .client
+            .ask(coordinator, &offset_commit::Request { group_id: id.into(), topics: topics.collect(), ..Default::default() })?;
+        Ok(answer.topics.iter().flat_map(|topic| &topic.partitions).map(|one| one.error_code).collect())
+    }
+
+    fn alter_share(&mut self, coordinator: Target, id: &str, group: &Group) -> Result<Vec<i16>> {
+        use alter_share::request::{Partitions, Topics};
+        let partition =
+            |(number, (offset, _)): (&i32, &(i64, String))| Partitions { partition_index: *number, start_offset: *offset };
+        let topics = group
+            .offsets
+            .iter()
+            .map(|(name, all)| Topics { topic_name: name.into(), partitions: all.iter().map(partition).collect() });
+        let answer = self.client.ask(coordinator, &alter_share::Request { group_id: id.into(), topics: topics.collect() })?;
+        let codes = answer.responses.iter().flat_map(|topic| &topic.partitions).map(|one| one.error_code);
+        Ok([answer.error_code].into_iter().chain(codes).collect())
+    }
+}
