@@ -1,0 +1,149 @@
+#!/usr/bin/env python3
+"""Measures `ottla backup` against a plain copy with the same store, and `ottla adopt` against MirrorMaker 2. It judges nothing.
+
+    backup_speed.py [--megabytes 1000 10000] [--only folder bucket adopt] [--partitions 4]
+
+The plain copy moves the backup's own objects between a local folder and the store, on as many threads, and fsyncs each file. The
+source of each copy is in the page cache, if it fits. Memory is the command's peak. The times of `adopt` and MirrorMaker 2 begin with
+their first copied record, so the JVM's start does not count. The disk needs three times the size.
+"""
+import argparse
+import os
+import shutil
+import subprocess
+import time
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from brokers import Cluster, main, say
+from containers import expect, wait_for
+from kafka import Kafka
+from minio import Minio
+from pipeline import PATIENCE, command, java, running, tool
+from secured import write
+
+THREADS = 4
+RECORDS_PER_MEGABYTE = 1000
+
+
+def fill(cluster: Cluster, megabytes: int, partitions: int) -> None:
+    tool(cluster, f"topic create bulk --partitions {partitions} --patience-ms 120000")
+    tool(cluster, f"kafka-producer-perf-test --topic bulk --num-records {megabytes * RECORDS_PER_MEGABYTE} --record-size 1000 --throughput -1")
+
+
+def measure(argv: list[str], variables: dict[str, str] | None) -> tuple[float, int]:
+    """Seconds and peak MiB. The kernel's own figure of a child would include the memory of this script."""
+    os.sync()
+    began, peak = time.monotonic(), 0
+    with subprocess.Popen(argv, env=variables, stdout=subprocess.DEVNULL) as process:
+        while process.poll() is None:
+            peak = max(peak, memory(process.pid))
+            time.sleep(0.02)
+    expect(process.returncode == 0, f"{argv} has failed")
+    return time.monotonic() - began, peak
+
+
+def memory(pid: int) -> int:
+    return sum(int(line.split()[1]) >> 10 for line in Path(f"/proc/{pid}/status").read_text().splitlines() if line.startswith("VmHWM"))
+
+
+def in_parallel(work: Callable[[int], object], count: int) -> float:
+    os.sync()
+    began = time.monotonic()
+    with ThreadPoolExecutor(THREADS) as pool:
+        list(pool.map(work, range(count)))
+    return time.monotonic() - began
+
+
+def save(path: Path, content: bytes) -> None:
+    with path.open("wb") as file:
+        file.write(content)
+        file.flush()
+        os.fsync(file.fileno())
+
+
+def plain_copies(folder: str, s3: Minio | None) -> tuple[float, float]:
+    """Seconds into the store, and out of it."""
+    local = Path(folder, "plain")
+    local.mkdir()
+    if s3:
+        names = s3.names("place/backups/topics")
+        out = in_parallel(lambda n: save(local / str(n), s3.get(names[n])), len(names))
+        into = in_parallel(lambda n: s3.put(f"plain/{n}", (local / str(n)).read_bytes()), len(names))
+    else:
+        files = list(Path(folder, "place").rglob("*.log"))
+        into = out = in_parallel(lambda n: save(local / str(n), files[n].read_bytes()), len(files))
+    shutil.rmtree(local)
+    return into, out
+
+
+def back_up(cluster: Cluster, megabytes: int, s3: Minio | None) -> None:
+    place, variables = (s3.place("place"), s3.environment()) if s3 else (f"{cluster.folder}/place", None)
+    created = measure(command(cluster, f"backup create --to {place} --parallel {THREADS}"), variables)
+    cluster.brokers[0].stop()
+    shutil.rmtree(cluster.brokers[0].data)
+    with Cluster(1) as empty:
+        tool(empty, "cluster wait")
+        restored = measure(command(empty, f"backup restore --from {place} --parallel {THREADS}"), variables)
+        expect(copied(empty) == megabytes * RECORDS_PER_MEGABYTE, "the restore lacks records")
+    for name, (seconds, peak), plain in zip(("backup", "restore"), (created, restored), plain_copies(cluster.folder, s3), strict=True):
+        say(f"{name}, {'bucket' if s3 else 'folder'}, {megabytes} MB: {megabytes / seconds:.0f} MB/s in {peak} MiB; "
+            f"plain copy {megabytes / plain:.0f} MB/s; ratio {plain / seconds:.2f}")
+
+
+def copied(cluster: Cluster) -> int:
+    lines = subprocess.run(command(cluster, "kafka-get-offsets --topic bulk"), capture_output=True, text=True, check=False).stdout.split()
+    return sum(int(line.split(":")[2]) for line in lines if line.startswith("bulk:"))
+
+
+def mirror_maker(kafka: Kafka, target: Cluster) -> list[str]:
+    topics = ("", "offset-syncs.topic.", "checkpoints.topic.", "heartbeats.topic.", "config.storage.", "offset.storage.", "status.storage.")
+    settings = ["clusters=a,b", f"a.bootstrap.servers={kafka.bootstrap}", f"b.bootstrap.servers={target.bootstrap}", "a->b.enabled=true",
+                "a->b.topics=bulk", f"tasks.max={THREADS}", "b.plugin.discovery=service_load", "emit.heartbeats.enabled=false",
+                "replication.policy.class=org.apache.kafka.connect.mirror.IdentityReplicationPolicy", "sync.topic.acls.enabled=false",
+                "b.producer.batch.size=524288", *(f"{topic}replication.factor=1" for topic in topics)]
+    # The options for a quick start would slow the copy down.
+    program = [word for word in java("org.apache.kafka.connect.mirror.MirrorMaker") if not word.startswith("-X")]
+    return [program[0], "-Xmx1g", *program[1:], write(f"{target.folder}/mirror.properties", settings), "--clusters", "b"]
+
+
+def follow(name: str, argv: Callable[[Cluster], list[str]], megabytes: int) -> float:
+    os.sync()
+    with Cluster(1) as target, running(argv(target), Path(target.folder, "copy.out")) as process:
+        wait_for(name, lambda: any(file.stat().st_size > 1000 for file in Path(target.brokers[0].data).glob("bulk*/*.log")), PATIENCE)
+        began = time.monotonic()
+        wait_for(name, lambda: copied(target) >= megabytes * RECORDS_PER_MEGABYTE, 3600)
+        seconds = time.monotonic() - began
+        say(f"{name}, {megabytes} MB: {megabytes / seconds:.0f} MB/s in {memory(process.pid)} MiB")
+    return seconds
+
+
+def adopt(megabytes: int, partitions: int) -> None:
+    with Kafka(1) as kafka:
+        fill(kafka, megabytes, partitions)
+        ours = follow("adopt", lambda target: command(target, f"adopt --from {kafka.bootstrap} --parallel {THREADS}"), megabytes)
+        say(f"ratio {follow('MirrorMaker 2', lambda target: mirror_maker(kafka, target), megabytes) / ours:.2f}")
+
+
+def lane() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--megabytes", type=int, nargs="+", default=[1000, 10_000])
+    parser.add_argument("--only", nargs="+", choices=["folder", "bucket", "adopt"], default=["folder", "bucket", "adopt"])
+    parser.add_argument("--partitions", type=int, default=4)
+    options = parser.parse_args()
+    for megabytes in options.megabytes:
+        if "folder" in options.only:
+            with Cluster(1) as cluster:
+                fill(cluster, megabytes, options.partitions)
+                back_up(cluster, megabytes, None)
+        if "bucket" in options.only:
+            with Cluster(1) as cluster, Minio(cluster.folder) as s3:
+                fill(cluster, megabytes, options.partitions)
+                back_up(cluster, megabytes, s3)
+        if "adopt" in options.only:
+            adopt(megabytes, options.partitions)
+
+
+if __name__ == "__main__":
+    main(lane)
