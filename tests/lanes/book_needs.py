@@ -69,13 +69,6 @@ def rust():
     return dict(homes, CARGO_TARGET_DIR=os.path.join(BUILD, "clients", "rust"), CARGO_NET_OFFLINE="true")
 
 
-def mirrormaker():
-    """The script of Kafka's download, for the same classes from Maven. KAFKA_LIBS has them, with Kafka Connect."""
-    pom = os.path.join(ROOT, "jepsen", "ecosystem", "pom.xml")
-    argv = catalogue.java_program("org.apache.kafka.connect.mirror.MirrorMaker", [], pom, log="warn")
-    return dict(scripts("mirrormaker", {"connect-mirror-maker.sh": argv}), KAFKA_LIBS=os.path.join(BUILD, "clients", "ecosystem", "libs"))
-
-
 def simulator():
     """$SIMULATOR, which `.ci/run` sets, or a release build. `cargo sim` would compile everything again with its own profile."""
     if "SIMULATOR" not in os.environ:
@@ -95,7 +88,7 @@ def conda(package, program):
 NEEDS = {name: command(name) for name in ("curl", "jq", "kcat", "openssl")}
 NEEDS["prometheus"] = lambda: {"PATH": os.path.join(unpack("prometheus"), "usr", "bin")}
 NEEDS["pgrep"] = lambda: catalogue.need_command("pgrep", "procps")
-NEEDS.update({need.__name__: need for need in (java, go, python, node, rust, mirrormaker, simulator)})
+NEEDS.update({need.__name__: need for need in (java, go, python, node, rust, simulator)})
 
 
 def install(wanted, needs):

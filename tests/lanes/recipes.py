@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs the recipes of the book with the real programs: rsyslog, PostgreSQL, Debezium, Chromium, Apache Kafka and MirrorMaker 2.
+"""Runs the recipes of the book with the real programs: rsyslog, PostgreSQL, Debezium, Chromium and Apache Kafka.
 
     recipes.py [PAGE.md …]
 
@@ -55,7 +55,6 @@ def kafka():
         "kafka-storage.sh": java + [broker, "kafka.tools.StorageTool"],
         "kafka-server-start.sh": java + [broker, "kafka.Kafka"],
         "connect-distributed.sh": java + [connect, "org.apache.kafka.connect.cli.ConnectDistributed"],
-        "connect-mirror-maker.sh": java + [connect, "org.apache.kafka.connect.mirror.MirrorMaker"],
     })
 
 
