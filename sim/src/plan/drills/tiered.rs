@@ -21,6 +21,9 @@ pub(super) fn deposed_leaders(drill: &mut Drill) {
     let (at, broker) = (drill.dice.between(1_800, 2_600), drill.dice.below(3));
     drill.fault(at, format_args!("isolate broker={broker} for=4s"));
     drill.operation(at + 300, 1, format_args!("create-topic topic=t1"));
+    if drill.dice.chance(1, 2) {
+        drill.operation(drill.heal_ms - 500, 1, format_args!("recreate-topic topic=t1"));
+    }
     for then in drill.times(READY_MS, 120) {
         let (partition, which) = (drill.dice.below(2), *drill.dice.pick(&["max-timestamp", "by-time"]));
         match drill.dice.below(3) {
