@@ -231,11 +231,12 @@ impl Link {
 
     fn write(&mut self, encode: &dyn Fn(i32, &str) -> Vec<Bytes>) -> Result<(), Failure> {
         self.correlation_id = self.correlation_id.wrapping_add(1);
-        let frame = encode(self.correlation_id, &self.client_id).concat();
-        let size = i32::try_from(frame.len()).map_err(|_| Failure::Nonsense("a request of 2 GiB".to_owned()))?;
-        let mut bytes = Vec::with_capacity(frame.len() + 4);
+        let frame = encode(self.correlation_id, &self.client_id);
+        let length: usize = frame.iter().map(Bytes::len).sum();
+        let size = i32::try_from(length).map_err(|_| Failure::Nonsense("a request of 2 GiB".to_owned()))?;
+        let mut bytes = Vec::with_capacity(length + 4);
         bytes.extend_from_slice(&size.to_be_bytes());
-        bytes.extend_from_slice(&frame);
+        frame.iter().for_each(|part| bytes.extend_from_slice(part));
         self.stream.write_all(&bytes).and_then(|()| self.stream.flush()).map_err(|why| {
             // A broker that rejects the client's certificate has sent its reason before it closed the connection.
             let reason = self.stream.wait(STOP_CHECK).err().filter(|reason| reason.kind() == ErrorKind::InvalidData);
