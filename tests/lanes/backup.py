@@ -37,6 +37,7 @@ def fill(old: Cluster, registry: str) -> None:
     tool(old, "cluster wait --brokers 3")
     for topic, partitions in (("orders", 3), ("counts", 1), ("bulk", 1)):
         tool(old, f"topic create {topic} --partitions {partitions} --replication-factor 3")
+    tool(old, "kafka-get-offsets --topic bulk")  # It waits for the leaders.
     tool(old, f"kafka-producer-perf-test --topic bulk --num-records {BULK_RECORDS} --record-size 10000 --throughput -1")
     for user in ("admin", "alice"):
         tool(old, f"user create {user} --password-file -", f"{user}-pw\n")

@@ -29,6 +29,7 @@ RECORDS_PER_MEGABYTE = 1000
 
 def fill(cluster: Cluster, megabytes: int, partitions: int) -> None:
     tool(cluster, f"topic create bulk --partitions {partitions} --patience-ms 120000")
+    tool(cluster, "kafka-get-offsets --topic bulk")  # It waits for the leaders.
     tool(cluster, f"kafka-producer-perf-test --topic bulk --num-records {megabytes * RECORDS_PER_MEGABYTE} --record-size 1000 --throughput -1")
 
 
