@@ -186,7 +186,7 @@ impl World {
                     }
                     Output::Security(_) => {}
                     Output::Intakes(news) => self.intakes.learn(news),
-                    Output::ClusterBegun(_) | Output::Peers(_) | Output::Folders(_) => {}
+                    Output::ClusterBegun(_) | Output::Peers(_) | Output::Folders(_) | Output::Store(_) => {}
                     Output::Peer { .. } => panic!("there are no peers"),
                     Output::Halt(why) => panic!("a client halts the broker: {why}"),
                     Output::Stopped => panic!("a client stops the broker"),

@@ -102,6 +102,7 @@ impl Fixture {
                     | Input::PeerUp { .. }
                     | Input::PeerDown { .. }
                     | Input::Searched { .. }
+                    | Input::Store(_)
                     | Input::Computed(_)) => panic!("{other:?}"),
                 }
             }
