@@ -7,7 +7,7 @@ use super::groups::{Group, Groups};
 use super::{Answer, Turn, share};
 use crate::coordinator::{Caller, CoordinatorRecord};
 use crate::ids::LogId;
-use crate::limits::EXPIRY_BYTES_PER_TURN;
+use crate::limits::{COORDINATOR_BATCH_BYTES_MAX, EXPIRY_BYTES_PER_TURN};
 use crate::mutant::Mutant;
 use crate::protocol::{ErrorCode, Text};
 use crate::share::{Progress, ProgressRecord, Standing};
@@ -77,6 +77,7 @@ fn act(groups: &Groups, turn: &mut Turn<'_>, id: &Text, action: ProgressAction) 
             Ok(all)
         }
         ProgressAction::Alter(starts) => {
+            check_size(id, starts.len())?;
             if groups.groups.contains_key(id) {
                 check_empty(groups, id)?
             } else {
@@ -93,6 +94,7 @@ fn act(groups: &Groups, turn: &mut Turn<'_>, id: &Text, action: ProgressAction) 
         ProgressAction::Delete(logs) => {
             check_empty(groups, id)?;
             let deleted: ProgressByLog = logs.into_iter().filter_map(copy).collect();
+            check_size(id, deleted.len())?;
             deleted.keys().for_each(|log_id| write(turn, id, *log_id, None));
             Ok(deleted)
         }
@@ -112,6 +114,11 @@ fn check_use(groups: &Groups, turn: &Turn<'_>, id: &str, log_id: LogId) -> Resul
 
 fn check_empty(groups: &Groups, id: &str) -> Result<(), ErrorCode> {
     if groups.share(id).ok_or(ErrorCode::GroupIdNotFound)?.is_empty() { Ok(()) } else { Err(ErrorCode::NonEmptyGroup) }
+}
+
+/// Each key repeats the group's id, so a small request could build a huge batch before the runtime refuses it.
+fn check_size(id: &str, records: usize) -> Result<(), ErrorCode> {
+    if id.len().saturating_mul(records) > COORDINATOR_BATCH_BYTES_MAX { Err(ErrorCode::RecordListTooLarge) } else { Ok(()) }
 }
 
 /// Writes a state, or its tombstone.
