@@ -1,6 +1,6 @@
 //! Builds *dead letters*: the records that tell a dead-letter topic which records a share group has given up, and why.
 //!
-//! A letter whose copy is impossible goes without it, and says why in a further header. So no record blocks its partition.
+//! A letter whose copy is impossible goes without it, and says why in a further header. Only an unreadable log makes it wait.
 //!
 //! Source: KIP-1191 for the headers and the two messages, which applications compare. Unlike Kafka, a copy keeps the record's own
 //! headers.
