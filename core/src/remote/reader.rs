@@ -52,6 +52,10 @@ impl RemoteReader {
 
     /// The batch with the record `from` or the next one, and as many further batches as fit into `bytes_max`.
     pub(crate) fn read(&self, now: Instant, tier: Tier<'_>, from: Offset, bytes_max: u32) -> Result<RemoteRecords, Unread> {
+        // Callers ask only for offsets before the local log, so a gap means that damage has cost the list a segment.
+        if tier.log.first_offset().is_some_and(|first| first <= from) && !tier.log.covers(from) {
+            return Err(Unread::Failed(ErrorCode::CorruptMessage));
+        }
         let (segment, row) = self.find(now, tier, from, i64::MIN)?;
         let records = self.take(now, tier, (segment, row), from, bytes_max)?;
         self.read_ahead(now, tier, row.end);

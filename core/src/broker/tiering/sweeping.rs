@@ -75,7 +75,7 @@ impl Broker {
             if let Some(name) = names.iter().find(|name| segment_of_folder(name).is_some_and(|id| self.is_forgotten(log_id, id)))
             {
                 let name = format!("{}/{name}", self.swept_folder(log_id).unwrap_or_default());
-                let line = format!("its partition has lost track of the remote segment {name}, so consumers skip its records");
+                let line = format!("its partition has lost track of the remote segment {name}, so nobody can read its records");
                 self.tiering.health.note_damage(now, line, &mut self.notices);
             }
             names.retain(|name| segment_of_folder(name).is_some_and(|id| self.is_garbage(log_id, id)));

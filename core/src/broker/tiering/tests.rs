@@ -337,3 +337,20 @@ fn a_leader_with_older_settings_than_the_last_upload_keeps_the_remote_records() 
     world.run(800);
     assert_eq!((world.offsets([-2]), world.segments()), ([0], 3));
 }
+
+#[test]
+fn a_segment_that_the_list_has_lost_is_an_error() {
+    for (kept, lost_offset) in [([0, 2], 4), ([0, 1], 8)] {
+        let mut world = World::filled();
+        let tier = world.rig.broker.local.partitions.iter().next().unwrap().remote();
+        let (log_id, next) = (tier.log_id, tier.log.applied.0 + 1);
+        let [first, second] = kept.map(|number: usize| RemoteCommand::Add(tier.log.segments[number], Index(0)));
+        for (index, command) in (next..).zip([RemoteCommand::Clear(Offset(0)), first, second]) {
+            world.rig.broker.local.partitions.apply_remote(log_id, Index(index), command);
+        }
+        assert_eq!(world.fetch(lost_offset).error_code, ErrorCode::CorruptMessage.code());
+        for offset in [lost_offset - 1, lost_offset + 4] {
+            assert_eq!(first_offset(&world.fetch(offset)), Some(offset));
+        }
+    }
+}
