@@ -202,3 +202,16 @@ fn an_import_gets_a_topic_id_only_once_and_outlasts_a_replacement_of_its_setting
     rig.ask(&delete_topics::Request { topic_names: vec!["log".into()], timeout_ms: 1_000, ..Default::default() }, 5);
     assert_ne!(rig.topic("log", 1, &settings).0, 2);
 }
+
+#[test]
+fn an_ended_import_takes_batches_again_only_if_its_topic_stays_closed() {
+    let mut rig = importing(Rig::new());
+    let (early, late) = ([records(0, BatchBuilder::new())], [records(2, BatchBuilder::new().in_transaction(7, 3, 0))]);
+    for _ in 0..2 {
+        assert_eq!(import(&mut rig, &early), Ok(2));
+        assert_eq!(import(&mut rig, &[import_end(Offset(2))]).err(), None);
+        assert_eq!(import(&mut rig, &late), Err(ErrorCode::RequestTimedOut));
+    }
+    rig.advance(10_000);
+    assert_eq!(import(&mut rig, &late), Ok(4));
+}

@@ -23,6 +23,10 @@ use crate::record::CheckedBatch;
 use crate::time::Now;
 use bytes::Bytes;
 
+/// Milliseconds for which a leader takes no batch after the end of an import, so that the topic opens without imported producers.
+/// The refusal can't last: if the source has grown meanwhile, the topic stays closed, and the import must go on.
+const END_HOLD_MS: u64 = 10_000;
+
 impl Broker {
     /// Tells a replica whether its topic is being imported.
     pub(super) fn note_import(&mut self, log_id: LogId) {
@@ -44,20 +48,25 @@ impl Broker {
         for AdmittedRun { log_id, part, batches } in admitted {
             let asker = Asker::Request { number, part };
             let end = batches.last().map_or(Offset::NONE, |last| last.header.offset_end());
-            let proposed = self.propose_imported(log_id, batches);
+            let proposed = self.propose_imported(now, log_id, batches);
             // A run that the log had already waits too, because it may not be committed yet.
             self.answer_after_commit(now, log_id, asker, proposed.map(|()| end), out);
         }
     }
 
     /// Proposes all batches that the log lacks, or none.
-    fn propose_imported(&mut self, log_id: LogId, mut batches: Vec<CheckedBatch>) -> Result<(), ErrorCode> {
+    fn propose_imported(&mut self, now: Now, log_id: LogId, mut batches: Vec<CheckedBatch>) -> Result<(), ErrorCode> {
         let place = self.local.replicas.next_place(log_id).map_err(|_| ErrorCode::NotLeaderOrFollower)?;
         if !self.config.mutant.is(Mutant::ImportRepeated) {
             batches.retain(|batch| batch.header.is_private() || batch.header.offset_end() > place.base_offset);
             if batches.first().is_some_and(|first| first.header.base_offset != place.base_offset) {
                 return Err(CONDITION_FAILED);
             }
+        }
+        let is_end = batches.iter().any(|batch| batch.header.is_private());
+        let is_held = self.local.partitions.get(log_id).is_some_and(|partition| now.monotonic < partition.import_resumes_at);
+        if is_held && !is_end && !batches.is_empty() {
+            return Err(ErrorCode::RequestTimedOut);
         }
         if self.config.mutant.is(Mutant::ImportedProducersKept) {
             batches.retain(|batch| !batch.header.is_private());
@@ -76,6 +85,9 @@ impl Broker {
             noted.and_then(|()| self.local.replicas.propose(log_id, proposals).map_err(|_| ErrorCode::NotLeaderOrFollower));
         proposed.inspect_err(|_| self.forget_unproposed(log_id))?;
         self.local.partitions.count(log_id, traffic);
+        if is_end && let Some(partition) = self.local.partitions.get_mut(log_id) {
+            partition.import_resumes_at = now.monotonic.plus_ms(END_HOLD_MS);
+        }
         Ok(())
     }
 

@@ -20,6 +20,7 @@ use crate::record::{CheckedBatch, Codec, TimestampKind, TopicRules};
 use crate::remote::Tier;
 use crate::share::share_partition::SharePartition;
 use crate::sorted::{SortedMap, SortedSet};
+use crate::time::Instant;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -61,6 +62,8 @@ pub struct Partition {
     /// Of an internal topic: its last number of replicas, if that follows the size of the cluster (`broker/growth.rs`).
     pub(crate) growing_from: Option<u8>,
     pub(crate) is_importing: bool,
+    /// After the end of an import, its leader takes no further batches before this time.
+    pub(crate) import_resumes_at: Instant,
     /// Appended batches whose askers wait.
     pub acks: AckQueue,
     /// Parked requests that wait for the next commit, mostly fetches.
@@ -95,6 +98,7 @@ impl Partition {
             factor,
             growing_from: None,
             is_importing: false,
+            import_resumes_at: Instant(0),
             acks: AckQueue::default(),
             fetchers: SortedSet::new(),
             shares: SortedMap::new(),
