@@ -215,3 +215,13 @@ fn an_ended_import_takes_batches_again_only_if_its_topic_stays_closed() {
     rig.advance(10_000);
     assert_eq!(import(&mut rig, &late), Ok(4));
 }
+
+#[test]
+fn an_import_waits_for_its_format_level() {
+    let mut rig = Rig::at_level(&[], REMOTE_LEVEL - 1);
+    let configs = vec![create_topics::request::Configs { name: IMPORT_SETTING.into(), value: Some("test".into()) }];
+    let topics = vec![create_topics::request::Topics { name: "log".into(), configs, ..Default::default() }];
+    let refusal = rig.ask(&create_topics::Request { topics, ..Default::default() }, 7).topics.remove(0);
+    assert_eq!(refusal.error_code, ErrorCode::PolicyViolation.code());
+    assert!(refusal.error_message.unwrap().as_str().contains("ottla cluster finalize"));
+}

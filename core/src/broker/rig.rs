@@ -89,6 +89,13 @@ impl Rig {
         Rig::start(BrokerConfig { security, ..config(settings, RaftSettings::default()) })
     }
 
+    /// A cluster that has finalized only this format level.
+    pub(crate) fn at_level(settings: &[(&str, &str)], level: u16) -> Rig {
+        let mut config = config(settings, RaftSettings::default());
+        config.profile.level_max = level;
+        Rig::start(config)
+    }
+
     fn start(config: BrokerConfig) -> Rig {
         let (now, raft) = (Now { monotonic: Instant(1_000_000), wall: WallTime(START_MS) }, config.raft);
         let mut out = Outputs::default();

@@ -4,6 +4,7 @@ use crate::api::fetch::tests::from;
 use crate::api::produce::tests::to;
 use crate::broker::RaftSettings;
 use crate::broker::rig::{Rig, START_MS};
+use crate::controller::REMOTE_LEVEL;
 use crate::ids::{Index, Offset};
 use crate::input::Input;
 use crate::limits::{REMOTE_OBJECT_BYTES_TARGET, REMOTE_SWEEPS_MAX, REMOTE_UPLOADS_MAX, REMOTE_WRITES_MAX};
@@ -353,4 +354,27 @@ fn a_segment_that_the_list_has_lost_is_an_error() {
             assert_eq!(first_offset(&world.fetch(offset)), Some(offset));
         }
     }
+}
+
+#[test]
+fn tiered_storage_waits_for_its_format_level() {
+    let mut rig = Rig::at_level(&BROKER, REMOTE_LEVEL - 1);
+    rig.topic("t", 1, &[]);
+    assert!(set(&mut rig, "remote.storage.enable=true").unwrap().contains("ottla cluster finalize"));
+    rig.advance(500);
+    assert!(rig.store.is_empty());
+}
+
+#[test]
+fn only_a_partition_without_remote_segments_is_compacted() {
+    let mut world = World::filled();
+    world.serve();
+    // The broker comes back without tiered storage, so it accepts the policy.
+    world.rig = world.rig.restart();
+    assert_eq!(set(&mut world.rig, "cleanup.policy=compact"), None);
+    (0..18).for_each(|number| world.put(number % 2, 0, BatchBuilder::new()));
+    world.run(40_000);
+    let all_local = world.ask(&from("t", &[(1, 0)]), 12).responses.remove(0).partitions.remove(0);
+    assert!(first_offset(&all_local) > Some(0));
+    assert_eq!(first_offset(&world.fetch(12)), Some(12));
 }
