@@ -259,6 +259,9 @@ impl Pending {
 
 /// Milliseconds until the broker must answer the request. `None` if it may wait longer than the test.
 fn patience_ms(request: &ClientRequest) -> Option<u64> {
+    if matches!(&request.ask, Ask::ShareFetch(fetch) if u64::try_from(fetch.max_wait_ms).is_ok_and(|ms| ms > PATIENCE_MS)) {
+        return None;
+    }
     let Ask::Fetch(fetch) = &request.ask else { return Some(PATIENCE_MS) };
     let ms = u64::try_from(fetch.max_wait_ms).unwrap_or(0);
     (ms <= PATIENCE_MS).then_some(ms)
