@@ -26,6 +26,7 @@ fn the_book_lists_the_limits() {
         "bin/tools/src",
         "bin/registry/src",
         "bin/sql",
+        "bin/backup/src",
     ]
     .map(sources)
     .concat();

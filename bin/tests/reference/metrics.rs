@@ -1,5 +1,5 @@
-//! Checks that the book's page of metrics agrees with `/metrics` of a running broker. That broker has a topic, a consumer group
-//! and a TLS certificate, so that their metrics appear, too.
+//! Checks that the book's page of metrics agrees with `/metrics` of a running broker. That broker has a topic, a consumer group,
+//! a share group and a TLS certificate, so that their metrics appear, too.
 
 use super::{expect, section, with_generated};
 use crate::broker::{Broker, free_port};
@@ -40,10 +40,16 @@ pub(super) fn scraped(test: &str) -> String {
     broker.print(&["topic", "create", "orders"]);
     broker.feed(&["produce", "orders"], "one\ntwo\n");
     broker.print(&["consume", "orders", "--group", "billing", "--max-messages", "1"]);
+    for command in [
+        "kafka-configs --alter --entity-type groups --entity-name workers --add-config share.auto.offset.reset=earliest",
+        "kafka-console-share-consumer --topic orders --group workers --max-messages 1 --timeout-ms 60000",
+    ] {
+        broker.print(&command.split(' ').collect::<Vec<_>>());
+    }
     let start = Instant::now();
     loop {
         let (_, page) = get(&at, "/metrics");
-        if page.contains("\nkafka_consumergroup_lag_seconds{") {
+        if page.contains("\nkafka_consumergroup_lag_seconds{") && page.contains("\nottla_share_group_lag_seconds{") {
             return page;
         }
         assert!(start.elapsed() < Duration::from_secs(60), "the broker reports no lag:\n{page}");

@@ -15,7 +15,7 @@ fn the_book_lists_the_settings() {
     };
     let mut idle: Vec<String> = all.iter().filter(|one| one["effect"] == false).map(|one| code(text(one, "setting"))).collect();
     idle.dedup();
-    let generated = section("Topics", &COLUMNS, rows("topic", false))
+    let generated = section("Topics", &COLUMNS, [rows("topic", false), rows("topic", true)].concat())
         + &section("Consumer groups", &COLUMNS, rows("group", false))
         + &section("Brokers: Ottla's own settings", &COLUMNS, rows("broker", true))
         + &section("Brokers: Kafka's settings", &COLUMNS, rows("broker", false))
