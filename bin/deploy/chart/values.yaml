@@ -17,6 +17,8 @@ controllers: 0
 
 # Further settings of all brokers, under Kafka's names. Write large numbers in quotes.
 settings: {}
+# Further variables of all brokers, such as the keys of a bucket: [{secretRef: {name: bucket-keys}}]
+envFrom: []
 
 storage:
   size: 20Gi

@@ -44,6 +44,9 @@ spec:
         - name: ottla
           {{- include "ottla.container" . | nindent 10 }}
           command: [/usr/lib/ottla/pod, start]
+          {{- with .Values.envFrom }}
+          envFrom: {{- toYaml . | nindent 12 }}
+          {{- end }}
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
