@@ -62,7 +62,9 @@ pub(crate) struct Importer {
 
 impl Importer {
     pub(crate) fn new(brokers: usize, mut agenda: Agenda) -> Importer {
-        let plan = TopicPlan::new(IMPORTED_TOPIC, 1, brokers.min(3), vec![(IMPORT_SETTING.into(), "simulator".into())]);
+        // A broker whose clock is over an hour behind would rightly refuse the producer's timestamp.
+        let any_time = ("message.timestamp.after.max.ms".into(), i64::MAX.to_string());
+        let plan = TopicPlan::new(IMPORTED_TOPIC, 1, brokers.min(3), vec![(IMPORT_SETTING.into(), "simulator".into()), any_time]);
         let (topic, source) = (Topic::new(Some(plan), brokers, 0), Source::draw(&mut agenda));
         Importer { agenda, topic, source, stage: Stage::Copy, copied: 0, goal: 0, is_asking: false, correlation: 0 }
     }
