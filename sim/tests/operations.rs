@@ -133,6 +133,8 @@ fn subset(seed: u64) -> Plan {
         ["ottla-plan", "heal"].contains(&word)
             || line.starts_with("set brokers")
             || line.starts_with("set first_broker_id")
+            // The simulator refuses tiered topics without these.
+            || line.starts_with("config remote.log.")
             || keyed_below(seed, &[0, number], 100) >= percent
     });
     let mut declared: Vec<String> = Vec::new();
