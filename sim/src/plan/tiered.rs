@@ -31,6 +31,7 @@ pub(super) fn add(plan: &mut Plan) {
         topic
             .configs
             .extend([("remote.storage.enable".into(), "true".into()), ("local.retention.bytes".into(), local.to_string())]);
+        topic.configs.sort();
     }
     plan.configs.insert(SYSTEM.into(), "true".into());
     plan.configs.insert("log.retention.ms".into(), "-1".into());
