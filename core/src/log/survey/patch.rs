@@ -8,6 +8,8 @@ use bytes::{Bytes, BytesMut};
 
 /// Two copies of a row of the archive may differ in so many whole batches. The repair tries each choice between them.
 const CHOICES_MAX: u32 = 4;
+/// Two CRCs that differ in more bits are those of different batches, and not one CRC with damage.
+const FLIPS_MAX: u32 = 4;
 
 /// Bytes to write over a part of a file.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -65,6 +67,20 @@ impl Span {
         }
         run.reverse();
         Some(self.patch(at, &run)).filter(|back| back.data != own[at..gap.bytes.end])
+    }
+
+    /// Cuts a patch before its first batch in whose place `own` has a header with quite another CRC. A misdirected write may have
+    /// put that batch into the donor's file. `None` if the rest changes nothing.
+    pub(crate) fn uncontradicted(&self, own: &Bytes, mut patch: Patch) -> Option<Patch> {
+        let own = own.get(usize::try_from(patch.position - self.position).ok()?..).unwrap_or_default();
+        let mut at = 0;
+        while let Ok(new) = Batch::parse(&patch.data[at..])
+            && !Batch::parse(own.get(at..).unwrap_or_default()).is_ok_and(|old| (old.crc ^ new.crc).count_ones() > FLIPS_MAX)
+        {
+            at += new.length;
+        }
+        patch.data.truncate(at);
+        (!own.starts_with(&patch.data)).then_some(patch)
     }
 
     /// Takes the whole batches of another replica's copy of this span of the archive. `None` if they change nothing.

@@ -157,3 +157,17 @@ fn a_moved_offset_does_not_make_a_repair_replace_the_whole_batch_after_it() {
     let other = changed(&whole, |bytes| (bytes[70], bytes[167]) = (!bytes[70], 44));
     assert_eq!(span.merge(&own, &other), None);
 }
+
+#[test]
+fn a_damaged_batch_still_contradicts_another_one_by_its_crc() {
+    let (_, span, ..) = log_of(1);
+    let command = |payload: &[u8]| encode_private(PrivateKind::Command, Offset(0), Term(2), payload);
+    let (first, second, misdirected) = (command(b"one"), command(b"two"), command(b"ten"));
+    let patch = |batches: &[Bytes]| Patch { position: 0, data: batches.concat().into() };
+    let whole = patch(&[first.clone(), second]);
+    // One bit flips in the CRC of the first batch, and one in the timestamp of the second.
+    let own = changed(&whole.data, |bytes| [17, first.len() + 30].into_iter().for_each(|at| bytes[at] ^= 1));
+    assert_eq!(span.uncontradicted(&own, whole.clone()), Some(whole));
+    assert_eq!(span.uncontradicted(&own, patch(&[first.clone(), misdirected.clone()])), Some(patch(&[first])));
+    assert_eq!(span.uncontradicted(&own, patch(&[misdirected])), None);
+}

@@ -303,8 +303,11 @@ impl Replicas {
         let is_open = attempt.answers.iter().any(|(from, answer)| answer.is_none() && !self.healing.down.contains(from));
         let waits = is_open && now.monotonic < attempt.until;
         let is_passed = self.held(log_id).is_some() && is_for_passed(&attempt);
-        let doubtful = || if waits { None } else { self.find_patch(log_id, &attempt, true) };
-        if let Some((file, patch)) = self.find_patch(log_id, &attempt, false).or_else(doubtful) {
+        // A replica with the right command may still be busy with its own earlier damage.
+        let since = self.repair_of(log_id).tries.get(&attempt.hole.key()).and_then(|tries| tries.since);
+        let is_choosy = log_id == LogId::CONTROLLER && since.is_none_or(|since| now.monotonic < since.plus_ms(PATIENCE_MS));
+        let doubtful = || if waits { None } else { self.find_patch(log_id, &attempt, true, is_choosy) };
+        if let Some((file, patch)) = self.find_patch(log_id, &attempt, false, false).or_else(doubtful) {
             // The patch of a missing file takes space.
             if log_id != LogId::CONTROLLER && patch.data.len() as u64 > self.disk.room.spare_bytes(log_id) {
                 self.repair_of(log_id).tries.entry(attempt.hole.key()).or_default().due = now.monotonic.plus_ms(PAUSE_MS.1);
@@ -345,7 +348,8 @@ impl Replicas {
         self.healing.wake(log_id);
     }
 
-    fn find_patch(&self, log_id: LogId, attempt: &Attempt, is_second_choice: bool) -> Option<(FileName, Patch)> {
+    /// With `is_choosy`, it takes no batch in whose place this replica still has the header of another one.
+    fn find_patch(&self, log_id: LogId, attempt: &Attempt, is_second_choice: bool, is_choosy: bool) -> Option<(FileName, Patch)> {
         let (span, own, parts) = attempt.read.as_ref()?;
         // Another replica may still have the records that one has given up. And the controller's commands have no offsets, so a
         // damaged replica may have one in the place of another.
@@ -362,8 +366,10 @@ impl Replicas {
         if span.is_archived() {
             return donations.find_map(|donation| Some((span.file, span.merge(own, &donation.entries.first()?.1)?)));
         }
+        let choose = |patch: Patch| if is_choosy { span.uncontradicted(own, patch) } else { Some(patch) };
         if let Some(held) = self.held(log_id).filter(|_| !is_passed(span)) {
-            return donations.find_map(|donation| held.scan.prove(span, own, parts, donation));
+            let mut proven = donations.filter_map(|donation| held.scan.prove(span, own, parts, donation));
+            return proven.find_map(|(file, patch)| Some((file, if file == span.file { choose(patch)? } else { patch })));
         }
         let log = self.group(log_id).map(|group| group.log()).or_else(|| Some(self.held(log_id)?.scan.log()))?;
         let gap = attempt.gap()?;
@@ -373,7 +379,7 @@ impl Replicas {
             !gap.is_first_sure || donation.begins_segment || donation.follows(before.map_or(0, |batch| batch.own_crc()))
         });
         let patch = span.place(own, gap, &in_memory.collect::<Vec<_>>());
-        Some((span.file, patch.or_else(|| donations.find_map(|donation| span.place(own, gap, &donation.entries)))?))
+        Some((span.file, patch.or_else(|| donations.find_map(|donation| choose(span.place(own, gap, &donation.entries)?)))?))
     }
 
     pub(super) fn write_patch(&mut self, log_id: LogId, file: FileName, patch: Patch, out: &mut Outputs) {
