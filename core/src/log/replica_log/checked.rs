@@ -52,7 +52,7 @@ impl ReplicaLog {
                 }
                 // A read to the end of the segment ends with a whole batch.
                 Err(BatchError::Short(_)) if index > low && (at == read.len() || !plan.is_to_end || trusts_no_ops) => {
-                    return Ok(entries);
+                    return self.without_doubtful_end(plan, at, entries);
                 }
                 Err(error) => {
                     let position = plan.position + at as u64;
@@ -60,6 +60,21 @@ impl ReplicaLog {
                 }
             }
         }
+    }
+
+    /// A private batch has no offset, so only the batch after it shows that no misdirected write has put it there. Drops the last
+    /// entry, which ends `end` bytes into the read, if a hole follows it, or if the read may have ended within its row.
+    fn without_doubtful_end(&self, plan: &CatchUpPlan, end: usize, mut entries: Vec<Bytes>) -> Result<Vec<Bytes>, String> {
+        let position = plan.position + end as u64;
+        let is_before_hole = self.holes().iter().any(|hole| hole.key() == (plan.file, position));
+        let is_cut_off = !plan.is_to_end && end as u64 > plan.stretch.length && entries.len() > 1;
+        if is_before_hole || is_cut_off {
+            entries.pop_if(|last| Batch::parse(last).is_ok_and(|batch| batch.is_private && !batch.is_noop()));
+        }
+        if entries.is_empty() {
+            return Err(format!("{:?} position {position}: damage follows an entry without an offset", plan.file));
+        }
+        Ok(entries)
     }
 
     /// The records from the bytes that were read for a [`super::ReadPlan::Disk`], which begins with `stretch`. Takes the same

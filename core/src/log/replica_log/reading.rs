@@ -46,7 +46,7 @@ pub struct Stretch {
     /// Base offset of the first batch.
     pub(super) offset: Offset,
     /// Length of the part whose first batch is known, not counting no-ops.
-    length: u64,
+    pub(super) length: u64,
     mark: Option<Mark>,
     /// Only for a range in the archive, where offsets have gaps: none of its batches ends after this offset.
     pub(super) archived_end: Option<Offset>,
