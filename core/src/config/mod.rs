@@ -34,8 +34,8 @@ pub use share::{DEAD_LETTER_GROUP_SETTINGS, DEAD_LETTER_TOPIC_SETTINGS};
 pub use stores::{is_of_trust_store, store_setting, store_values};
 pub(crate) use tiered::{check_tiering, has_tiered_storage};
 pub(crate) use topic_settings::TierSettings;
-pub use topic_settings::{CleanupPolicy, CompressionType, TimestampType, TopicSettings, check_overrides};
-pub use topic_table::{IMPORT_SETTING, OWN_TOPIC_SETTINGS, SCHEMA_SETTINGS, TOPIC_SETTINGS, described_settings};
+pub use topic_settings::{CleanupPolicy, CompressionType, IMPORT_SETTING, TimestampType, TopicSettings, check_overrides};
+pub use topic_table::{OWN_TOPIC_SETTINGS, SCHEMA_SETTINGS, TOPIC_SETTINGS, described_settings};
 
 /// A topic setting by name.
 #[must_use]

@@ -11,6 +11,9 @@ use crate::record::{SchemaRule, SubjectNaming};
 use crate::sorted::SortedMap;
 use std::borrow::Cow;
 
+/// A topic with this setting is being imported (see `api/import.rs`).
+pub const IMPORT_SETTING: &str = "ottla.import";
+
 /// The settings of a topic: its overrides, else this broker's values, else the defaults.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct TopicSettings {

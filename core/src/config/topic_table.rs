@@ -7,9 +7,9 @@
 //! Source: DescribeConfigs of Apache Kafka 4.3.1 for names, types, defaults, synonyms and order. The documentation is Ottla's
 //! own.
 
-use super::Values;
 use super::setting::Kind::{Boolean, Double, Int, List, Long, Text};
 use super::setting::{CLEANUP, COMPRESSION, Setting, TIMESTAMP_TYPE, rw};
+use super::{IMPORT_SETTING, Values};
 
 /// All topic settings.
 #[rustfmt::skip]
@@ -64,9 +64,6 @@ pub static SCHEMA_SETTINGS: [Setting; 4] = [
     rw("confluent.key.subject.name.strategy", Text, SUBJECT_NAMINGS[0]).one_of(SUBJECT_NAMINGS).used("The subjects in which the broker looks for a key's schema id: TOPIC-key, any subject, or any subject that begins with TOPIC-."),
     rw("confluent.value.subject.name.strategy", Text, SUBJECT_NAMINGS[0]).one_of(SUBJECT_NAMINGS).used("The subjects in which the broker looks for a value's schema id: TOPIC-value, any subject, or any subject that begins with TOPIC-."),
 ];
-
-/// A topic with this setting is being imported (see `api/import.rs`).
-pub const IMPORT_SETTING: &str = "ottla.import";
 
 /// Ottla's own topic settings. The broker describes them only for a topic that sets them.
 #[rustfmt::skip]
