@@ -156,7 +156,7 @@ fn merge(
 #[derive(Debug, Default)]
 struct Unmatched {
     offsets: BTreeMap<u64, i64>,
-    /// Those of each open transaction, by producer.
+    /// The unmatched keys and offsets of each open transaction, by producer id.
     open: BTreeMap<i64, Vec<(u64, i64)>>,
 }
 
