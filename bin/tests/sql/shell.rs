@@ -57,7 +57,7 @@ fn a_script_keeps_its_settings_and_stops_at_its_first_mistake() {
 
 #[test]
 fn rows_arrive_whole_and_send_no_escape_code() {
-    let (broker, server) = start("sql-rows", &[]);
+    let (broker, server) = start("sql-escapes", &[]);
     server.api.run(TAPS);
     server.api.run("CREATE TABLE gates (gate STRING PRIMARY KEY, fare INT) WITH (KAFKA_TOPIC='taps', VALUE_FORMAT='JSON');");
     let produce = |lines: &str| broker.feed(&["produce", "taps", "--key-separator", "|"], lines);
