@@ -4,10 +4,12 @@
 
 pub mod http;
 
+use std::collections::BTreeMap;
 use std::io::Write;
 use std::net::TcpListener;
 use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
@@ -136,7 +138,7 @@ impl Broker {
         while !self.tool(&["cluster", "status", "--patience-ms", "1000"]).status.success() {
             let is_alive = self.process.try_wait().expect("it is our child").is_none();
             let is_early = start.elapsed() < Duration::from_secs(20);
-            assert!(is_alive && is_early, "the broker did not start: see {}", self.folder.display());
+            assert!(is_alive && is_early, "the broker in {} did not start:\n{}", self.folder.display(), self.log());
             std::thread::sleep(Duration::from_millis(50));
         }
     }
@@ -260,8 +262,14 @@ pub fn without_settings(command: &mut Command) {
     command.env_remove("OTTLA_CLIENT_CONFIG").env_remove("OTTLA_REGISTRY");
 }
 
-/// A folder of this name for this run.
+/// A folder of this name for this run. A second test that uses the name always fails, not only when both run at the same time.
 pub fn folder(name: &str) -> PathBuf {
+    static OWNERS: Mutex<BTreeMap<String, String>> = Mutex::new(BTreeMap::new());
+    // A test's thread has the name of the test.
+    if let Some(test) = std::thread::current().name() {
+        let owner = OWNERS.lock().expect("no holder panics").entry(name.to_owned()).or_insert_with(|| test.to_owned()).clone();
+        assert_eq!(owner, test, "two tests use the folder {name}");
+    }
     let folder = std::env::temp_dir().join(format!("ottla-tools-{name}-{}", std::process::id()));
     std::fs::create_dir_all(&folder).expect("the temporary folder is writable");
     folder
