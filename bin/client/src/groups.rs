@@ -5,7 +5,7 @@
 
 use super::Assignment;
 use super::classic_member::read_assignment;
-use super::{Client, Failure, Target, TopicPartition};
+use super::{Client, Failure, GroupType, Target, TopicPartition};
 use ottla_core::protocol::messages::consumer_group_describe::{self, ConsumerGroupDescribeRequest};
 use ottla_core::protocol::messages::delete_groups::DeleteGroupsRequest;
 use ottla_core::protocol::messages::describe_groups::{self, DescribeGroupsRequest};
@@ -78,11 +78,7 @@ impl Client {
 
     /// Describes a group. Fails with GROUP_ID_NOT_FOUND if it does not exist.
     pub fn group(&mut self, id: &str) -> Result<Group, Failure> {
-        self.persist(|client| {
-            let coordinator = client.coordinator(id)?;
-            let described = client.describe_groups_at(coordinator, &[Text::from(id)])?.pop();
-            described.ok_or_else(|| Failure::Nonsense(format!("the answer does not mention group {id}")))?
-        })
+        self.group_of_type(GroupType::Consumer, id)
     }
 
     /// Asks one coordinator once to describe its groups. The results have no fixed order.
