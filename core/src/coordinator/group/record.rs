@@ -98,6 +98,56 @@ macro_rules! records {
 }
 pub(super) use records;
 
+/// Makes `Records`, which builds the five records that share groups and streams groups both have.
+macro_rules! builders {
+    (
+        $record:ident:
+        epoch: $epoch_key:ident => $epoch:ident,
+        member: $member_key:ident => $member:ident,
+        target_epoch: $target_epoch_key:ident => $target_epoch:ident,
+        target: $target_key:ident => $target:ident,
+        assignment: $assignment_key:ident => $assignment:ident,
+    ) => {
+        /// Builds the records of the group with this id. `None` makes a tombstone.
+        #[derive(Clone, Copy, Debug)]
+        pub struct Records<'a>(pub &'a Text);
+
+        impl Records<'_> {
+            /// The epoch of the group.
+            pub fn epoch(self, value: Option<$epoch>) -> CoordinatorRecord {
+                $record::Metadata($epoch_key { group_id: self.0.clone() }, value).encode()
+            }
+
+            /// A member's metadata.
+            pub fn member(self, id: &Text, value: Option<$member>) -> CoordinatorRecord {
+                $record::MemberMetadata($member_key { group_id: self.0.clone(), member_id: id.clone() }, value).encode()
+            }
+
+            /// The epoch of the target assignment.
+            pub fn target_epoch(self, value: Option<$target_epoch>) -> CoordinatorRecord {
+                $record::TargetAssignmentMetadata($target_epoch_key { group_id: self.0.clone() }, value).encode()
+            }
+
+            /// A member's target assignment.
+            pub fn target(self, id: &Text, value: Option<$target>) -> CoordinatorRecord {
+                $record::TargetAssignmentMember($target_key { group_id: self.0.clone(), member_id: id.clone() }, value).encode()
+            }
+
+            /// A member's present assignment.
+            pub fn assignment(self, id: &Text, value: Option<$assignment>) -> CoordinatorRecord {
+                let key = $assignment_key { group_id: self.0.clone(), member_id: id.clone() };
+                $record::CurrentMemberAssignment(key, value).encode()
+            }
+
+            /// Removes a member.
+            pub fn no_member(self, id: &Text) -> Vec<CoordinatorRecord> {
+                vec![self.assignment(id, None), self.target(id, None), self.member(id, None)]
+            }
+        }
+    };
+}
+pub(super) use builders;
+
 records! {
     Record:
     /// A committed offset.

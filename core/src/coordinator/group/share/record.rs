@@ -3,7 +3,7 @@
 //! `core/protocol/layouts/records.txt` lists their fields.
 
 use crate::coordinator::CoordinatorRecord;
-use crate::coordinator::group::record::records;
+use crate::coordinator::group::record::{builders, records};
 use crate::protocol::Text;
 use crate::protocol::messages::stored::share_group_current_member_assignment_key::ShareGroupCurrentMemberAssignmentKey;
 pub use crate::protocol::messages::stored::share_group_current_member_assignment_value::ShareGroupCurrentMemberAssignmentValue;
@@ -30,47 +30,11 @@ records! {
     CurrentMemberAssignment = 14: ShareGroupCurrentMemberAssignmentKey by group_id => ShareGroupCurrentMemberAssignmentValue, reads 0..=0, writes |_| 0;
 }
 
-/// Builds the records of the group with this id. `None` makes a tombstone.
-#[derive(Clone, Copy, Debug)]
-pub struct Records<'a>(pub &'a Text);
-
-impl Records<'_> {
-    /// A member's subscription.
-    pub fn member(self, id: &Text, value: Option<ShareGroupMemberMetadataValue>) -> CoordinatorRecord {
-        ShareRecord::MemberMetadata(ShareGroupMemberMetadataKey { group_id: self.0.clone(), member_id: id.clone() }, value)
-            .encode()
-    }
-
-    /// The epoch of the group.
-    pub fn epoch(self, value: Option<ShareGroupMetadataValue>) -> CoordinatorRecord {
-        ShareRecord::Metadata(ShareGroupMetadataKey { group_id: self.0.clone() }, value).encode()
-    }
-
-    /// The epoch of the target assignment.
-    pub fn target_epoch(self, value: Option<ShareGroupTargetAssignmentMetadataValue>) -> CoordinatorRecord {
-        ShareRecord::TargetAssignmentMetadata(ShareGroupTargetAssignmentMetadataKey { group_id: self.0.clone() }, value).encode()
-    }
-
-    /// A member's target assignment.
-    pub fn target(self, id: &Text, value: Option<ShareGroupTargetAssignmentMemberValue>) -> CoordinatorRecord {
-        ShareRecord::TargetAssignmentMember(
-            ShareGroupTargetAssignmentMemberKey { group_id: self.0.clone(), member_id: id.clone() },
-            value,
-        )
-        .encode()
-    }
-
-    /// A member's present assignment.
-    pub fn assignment(self, id: &Text, value: Option<ShareGroupCurrentMemberAssignmentValue>) -> CoordinatorRecord {
-        ShareRecord::CurrentMemberAssignment(
-            ShareGroupCurrentMemberAssignmentKey { group_id: self.0.clone(), member_id: id.clone() },
-            value,
-        )
-        .encode()
-    }
-
-    /// Removes a member.
-    pub fn no_member(self, id: &Text) -> Vec<CoordinatorRecord> {
-        vec![self.assignment(id, None), self.target(id, None), self.member(id, None)]
-    }
+builders! {
+    ShareRecord:
+    epoch: ShareGroupMetadataKey => ShareGroupMetadataValue,
+    member: ShareGroupMemberMetadataKey => ShareGroupMemberMetadataValue,
+    target_epoch: ShareGroupTargetAssignmentMetadataKey => ShareGroupTargetAssignmentMetadataValue,
+    target: ShareGroupTargetAssignmentMemberKey => ShareGroupTargetAssignmentMemberValue,
+    assignment: ShareGroupCurrentMemberAssignmentKey => ShareGroupCurrentMemberAssignmentValue,
 }

@@ -3,7 +3,7 @@
 //! `core/protocol/layouts/records.txt` lists their fields.
 
 use crate::coordinator::CoordinatorRecord;
-use crate::coordinator::group::record::records;
+use crate::coordinator::group::record::{builders, records};
 use crate::protocol::Text;
 use crate::protocol::messages::stored::streams_group_current_member_assignment_key::StreamsGroupCurrentMemberAssignmentKey;
 pub use crate::protocol::messages::stored::streams_group_current_member_assignment_value::StreamsGroupCurrentMemberAssignmentValue;
@@ -34,53 +34,18 @@ records! {
     Topology = 23: StreamsGroupTopologyKey by group_id => StreamsGroupTopologyValue, reads 0..=0, writes |_| 0;
 }
 
-/// Builds the records of the group with this id. `None` makes a tombstone.
-#[derive(Clone, Copy, Debug)]
-pub struct Records<'a>(pub &'a Text);
+builders! {
+    StreamsRecord:
+    epoch: StreamsGroupMetadataKey => StreamsGroupMetadataValue,
+    member: StreamsGroupMemberMetadataKey => StreamsGroupMemberMetadataValue,
+    target_epoch: StreamsGroupTargetAssignmentMetadataKey => StreamsGroupTargetAssignmentMetadataValue,
+    target: StreamsGroupTargetAssignmentMemberKey => StreamsGroupTargetAssignmentMemberValue,
+    assignment: StreamsGroupCurrentMemberAssignmentKey => StreamsGroupCurrentMemberAssignmentValue,
+}
 
 impl Records<'_> {
-    /// The epoch of the group.
-    pub fn epoch(self, value: Option<StreamsGroupMetadataValue>) -> CoordinatorRecord {
-        StreamsRecord::Metadata(StreamsGroupMetadataKey { group_id: self.0.clone() }, value).encode()
-    }
-
-    /// A member's process, endpoint and tags.
-    pub fn member(self, id: &Text, value: Option<StreamsGroupMemberMetadataValue>) -> CoordinatorRecord {
-        StreamsRecord::MemberMetadata(StreamsGroupMemberMetadataKey { group_id: self.0.clone(), member_id: id.clone() }, value)
-            .encode()
-    }
-
-    /// The epoch of the target assignment.
-    pub fn target_epoch(self, value: Option<StreamsGroupTargetAssignmentMetadataValue>) -> CoordinatorRecord {
-        StreamsRecord::TargetAssignmentMetadata(StreamsGroupTargetAssignmentMetadataKey { group_id: self.0.clone() }, value)
-            .encode()
-    }
-
-    /// The tasks that a member will have.
-    pub fn target(self, id: &Text, value: Option<StreamsGroupTargetAssignmentMemberValue>) -> CoordinatorRecord {
-        StreamsRecord::TargetAssignmentMember(
-            StreamsGroupTargetAssignmentMemberKey { group_id: self.0.clone(), member_id: id.clone() },
-            value,
-        )
-        .encode()
-    }
-
-    /// The tasks that a member has.
-    pub fn assignment(self, id: &Text, value: Option<StreamsGroupCurrentMemberAssignmentValue>) -> CoordinatorRecord {
-        StreamsRecord::CurrentMemberAssignment(
-            StreamsGroupCurrentMemberAssignmentKey { group_id: self.0.clone(), member_id: id.clone() },
-            value,
-        )
-        .encode()
-    }
-
     /// The topology of the application.
     pub fn topology(self, value: Option<StreamsGroupTopologyValue>) -> CoordinatorRecord {
         StreamsRecord::Topology(StreamsGroupTopologyKey { group_id: self.0.clone() }, value).encode()
-    }
-
-    /// Removes a member.
-    pub fn no_member(self, id: &Text) -> Vec<CoordinatorRecord> {
-        vec![self.assignment(id, None), self.target(id, None), self.member(id, None)]
     }
 }
