@@ -157,16 +157,21 @@ impl KafkaTool for ConsumerGroups {
         }
         let mut client = ClientSettings::of_client(self.command_config.as_deref())?.client(self.bootstrap_server.clone())?;
         client.set_patience(Duration::from_millis(self.timeout));
-        match self.act(&mut client) {
-            Ok(()) => {}
-            Err(Trouble::Usage(failed)) => return Err(failed),
-            Err(Trouble::Cluster(words, exception)) => {
-                print(&format!("\nError: Executing consumer group command failed due to {words}\n"))?;
-                eprintln!("{exception}");
-            }
-        }
-        Ok(ExitCode::SUCCESS)
+        conclude("consumer", self.act(&mut client))
     }
+}
+
+/// Ends the tool for this kind of group. An error from the cluster is printed, and leaves the exit code at 0.
+pub(super) fn conclude(kind: &str, outcome: Result<(), Trouble>) -> Result<ExitCode, Failed> {
+    match outcome {
+        Ok(()) => {}
+        Err(Trouble::Usage(failed)) => return Err(failed),
+        Err(Trouble::Cluster(words, exception)) => {
+            print(&format!("\nError: Executing {kind} group command failed due to {words}\n"))?;
+            eprintln!("{exception}");
+        }
+    }
+    Ok(ExitCode::SUCCESS)
 }
 
 impl ConsumerGroups {

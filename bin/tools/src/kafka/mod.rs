@@ -22,6 +22,7 @@ mod delegation_tokens;
 mod delete_records;
 mod exception;
 mod get_offsets;
+mod group_list;
 mod groups;
 mod install_links;
 mod leader_election;

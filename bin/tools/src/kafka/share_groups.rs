@@ -8,15 +8,16 @@ mod describe;
 use super::KafkaTool;
 use super::bootstrap::Bootstrap;
 use super::consumer_groups::table::Table;
-use super::consumer_groups::{Trouble, filter, warn};
+use super::consumer_groups::{Trouble, conclude, filter, warn};
 use super::exception::Exception;
+use super::group_list::{listing, states};
 use crate::cli::{Failed, print};
 use crate::client::reset::{self, Goal};
 use crate::client::{Client, Failure, GroupType, Scope, printable};
 use crate::datetime::datetime;
 use clap::{ArgGroup, Parser};
-use ottla_core::protocol::{ErrorCode, Text};
-use std::collections::{BTreeMap, BTreeSet};
+use ottla_core::protocol::ErrorCode;
+use std::collections::BTreeSet;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -97,15 +98,7 @@ impl KafkaTool for ShareGroups {
     fn run(self) -> Result<ExitCode, Failed> {
         let mut client = self.bootstrap.client()?;
         client.set_patience(Duration::from_millis(self.timeout));
-        match self.act(&mut client) {
-            Ok(()) => {}
-            Err(Trouble::Usage(failed)) => return Err(failed),
-            Err(Trouble::Cluster(words, exception)) => {
-                print(&format!("\nError: Executing share group command failed due to {words}\n"))?;
-                eprintln!("{exception}");
-            }
-        }
-        Ok(ExitCode::SUCCESS)
+        conclude("share", self.act(&mut client))
     }
 }
 
@@ -118,19 +111,17 @@ impl ShareGroups {
             let [group] = &self.group[..] else { return Err(Failed("Name exactly one group with --group.".to_owned()).into()) };
             return if self.reset_offsets { self.reset(client, group) } else { self.delete_offsets(client, group) };
         }
-        let groups =
-            if self.all_groups { states(client, &[])?.into_keys().collect() } else { self.group.iter().cloned().collect() };
+        let groups = if self.all_groups {
+            states(client, GroupType::Share, &[])?.into_keys().collect()
+        } else {
+            self.group.iter().cloned().collect()
+        };
         if self.describe { self.describe(client, &groups) } else { delete(client, &groups) }
     }
 
     fn list(&self, client: &mut Client) -> Result<(), Trouble> {
-        let groups = states(client, &filter("states", "state", self.state.as_deref(), &STATES)?)?;
-        if self.state.is_none() {
-            return Ok(print(&groups.keys().map(|name| printable(name) + "\n").collect::<String>())?);
-        }
-        let mut table = Table::new(&[("GROUP", 15), ("STATE", 0)]);
-        groups.into_iter().for_each(|(name, state)| table.row(vec![name, state], &["GROUP"]));
-        Ok(print(&(table.lines().join("\n") + "\n"))?)
+        let groups = states(client, GroupType::Share, &filter("states", "state", self.state.as_deref(), &STATES)?)?;
+        Ok(print(&listing(groups, self.state.is_some()))?)
     }
 
     fn describe(&self, client: &mut Client, groups: &BTreeSet<String>) -> Result<(), Trouble> {
@@ -208,15 +199,9 @@ impl ShareGroups {
     }
 }
 
-/// The state of each share group. An empty filter lets all pass.
-fn states(client: &mut Client, filter: &[Text]) -> Result<BTreeMap<String, String>, Failure> {
-    let groups = client.groups(filter, &[])?.into_iter().filter(|group| GroupType::of(&group.group_type) == GroupType::Share);
-    Ok(groups.map(|group| (group.group_id.to_string(), group.group_state.to_string())).collect())
-}
-
 fn delete(client: &mut Client, groups: &BTreeSet<String>) -> Result<(), Trouble> {
     // DeleteGroups would also delete a group of another type.
-    let states = states(client, &[])?;
+    let states = states(client, GroupType::Share, &[])?;
     let (mut deleted, mut failed) = (Vec::new(), Vec::new());
     for group in groups {
         let name = format!("'{}'", printable(group));

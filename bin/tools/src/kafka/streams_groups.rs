@@ -10,12 +10,13 @@ use super::bootstrap::Bootstrap;
 use super::consumer_groups::table::Table;
 use super::consumer_groups::{Trouble, delete_offsets, filter, print_export, warn};
 use super::exception::Exception;
+use super::group_list::{listing, states};
 use crate::cli::group::ResetTarget;
 use crate::cli::{Failed, print};
-use crate::client::{Client, Committer, Failure, Scope, printable, reset};
+use crate::client::{Client, Committer, Failure, GroupType, Scope, printable, reset};
 use application::Application;
 use clap::{ArgGroup, Parser};
-use ottla_core::protocol::{ErrorCode, Text};
+use ottla_core::protocol::ErrorCode;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -116,7 +117,8 @@ impl StreamsGroups {
         if self.list {
             return self.list(client);
         }
-        let groups = if self.all_groups { states(client, &[])?.map(|(name, _)| name).collect() } else { self.group.clone() };
+        let groups =
+            if self.all_groups { states(client, GroupType::Streams, &[])?.into_keys().collect() } else { self.group.clone() };
         if self.delete {
             return self.delete(client, &groups);
         }
@@ -143,12 +145,7 @@ impl StreamsGroups {
         let mut wanted = filter("states", "state", self.state.as_deref(), &STATES)?;
         // Kafka's brokers know this state by another name.
         wanted.extend(wanted.iter().any(|state| state.eq_ignore_ascii_case("NotReady")).then(|| "not_ready".into()));
-        let groups = states(client, &wanted)?;
-        let text = match self.state {
-            Some(_) => describe::table(&[("GROUP", 15), ("STATE", 0)], &[], groups.map(|(name, state)| vec![name, state])),
-            None => groups.map(|(name, _)| printable(&name) + "\n").collect(),
-        };
-        Ok(print(&text)?)
+        Ok(print(&listing(states(client, GroupType::Streams, &wanted)?, self.state.is_some()))?)
     }
 
     /// The input topics that the options name.
@@ -241,12 +238,6 @@ impl StreamsGroups {
         }
         Ok(())
     }
-}
-
-/// Name and state of each streams group. An empty filter lets all pass.
-fn states(client: &mut Client, filter: &[Text]) -> Result<impl Iterator<Item = (String, String)> + use<>, Failure> {
-    let groups = client.groups(filter, &[])?.into_iter().filter(|group| group.group_type.eq_ignore_ascii_case("streams"));
-    Ok(groups.map(|group| (group.group_id.to_string(), group.group_state.to_string())))
 }
 
 /// Describes the group first, because DeleteGroups would also delete a group of another type.

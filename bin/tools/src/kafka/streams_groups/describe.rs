@@ -7,7 +7,7 @@ use ottla_core::protocol::Text;
 use ottla_core::protocol::messages::streams_group_describe::response::Members;
 
 /// A table without the columns `hidden`. Each column but the last grows with its values.
-pub fn table(columns: &[(&str, usize)], hidden: &[&str], rows: impl Iterator<Item = Vec<String>>) -> String {
+fn table(columns: &[(&str, usize)], hidden: &[&str], rows: impl Iterator<Item = Vec<String>>) -> String {
     let shown: Vec<_> = columns.iter().copied().filter(|(name, _)| !hidden.contains(name)).collect();
     let growing: Vec<_> = shown.iter().filter(|(_, width)| *width > 0).map(|(name, _)| *name).collect();
     let mut table = Table::new(&shown);
