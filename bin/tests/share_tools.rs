@@ -129,9 +129,35 @@ fn the_console_and_ottla_group_count_waiting_locked_and_dead_records() {
     assert_eq!((counts(&group), &group["state"]), (json!([3, 0, 1]), &json!("Empty")));
     let reset = http.post("/api/groups/workers/reset", &json!({"to": "earliest", "confirm": "workers"}));
     assert!(reset.text().contains("kafka-share-groups"), "{}", reset.text());
-    for command in ["group reset workers --topic jobs --to-earliest", "group delete-offsets workers --topic jobs"] {
-        assert!(broker.sentence(&words(command), 1).contains("kafka-share-groups"), "{command}");
-    }
+    assert!(broker.sentence(&words("group delete-offsets workers --topic jobs"), 1).contains("kafka-share-groups"));
+}
+
+#[test]
+fn ottla_group_resets_a_share_group_without_members() {
+    let broker = Broker::start_set("share-reset", SETTINGS);
+    let mut client = fill(&broker, "a\nb\nc\nd\n");
+    let work =
+        |count: u8| broker.print(&words(&format!("{WORKER} --max-messages {count} --formatter-property print.delivery=true")));
+    let reset = |options: &str| {
+        let printed = broker.print(&words(&format!("group reset workers {options} --output json")));
+        let report: Value = serde_json::from_str(&printed).expect("JSON");
+        json!([report["offsets"][0]["now"], report["offsets"][0]["then"]])
+    };
+    work(3);
+    assert_eq!(reset("--topic jobs --to-earliest"), json!([3, 0]));
+    assert_eq!(reset("--all-topics --shift-by -2 --execute"), json!([3, 1]));
+    assert_eq!(work(1), "Delivery:1\tb\n");
+    assert_eq!(reset("--topic jobs:0 --to-offset 99 --execute"), json!([2, 4]));
+
+    let mut consumer = ShareConsumer::new("workers", &["jobs"]).expect("random numbers");
+    consumer.poll(&mut client, 1, &mut |_, _| Acknowledgement::Release).expect("the broker answers");
+    let refusal = broker.sentence(&words("group reset workers --topic jobs --to-earliest --execute"), 1);
+    assert!(refusal.contains("group workers has members (1)"), "{refusal}");
+    assert_eq!(reset("--topic jobs --to-current"), json!([4, 4]));
+
+    consumer.close(&mut client).expect("the broker answers");
+    assert_eq!(reset("--topic jobs --to-earliest --execute"), json!([4, 0]));
+    assert_eq!(work(1), "Delivery:1\ta\n");
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Chooses new committed offsets for a group. Nothing changes until the caller commits them.
+//! Chooses new committed offsets for a group, or start offsets for a share group. Nothing changes until the caller stores them.
 //!
 //! A reset keeps a group's new offset between the partition's log start offset and log end offset. The exception is a reset to
 //! the current offset ([`Goal::Current`]), which leaves a committed offset unchanged even outside that range.
@@ -120,8 +120,28 @@ pub fn plan(
     group: &str,
     goals: &BTreeMap<TopicPartition, Goal>,
 ) -> Result<BTreeMap<TopicPartition, Move>, NoPlan> {
-    let partitions: BTreeSet<TopicPartition> = goals.keys().cloned().collect();
     let committed = client.committed(group, None)?;
+    plan_from(client, goals, |at| committed.get(at).map(|committed| committed.offset))
+}
+
+/// The changes that lead a share group to the goals. Its start offsets take the place of committed offsets.
+pub fn plan_share(
+    client: &mut Client,
+    group: &str,
+    mut goals: BTreeMap<TopicPartition, Goal>,
+) -> Result<BTreeMap<TopicPartition, Move>, NoPlan> {
+    let offsets = client.share_offsets(group)?;
+    // An error can hide a partition's start offset. `Goal::Current` must not skip the waiting records of that partition.
+    goals.retain(|at, goal| *goal != Goal::Current || offsets.get(at).is_none_or(|offset| offset.start.is_some()));
+    plan_from(client, &goals, |at| offsets.get(at)?.start)
+}
+
+fn plan_from(
+    client: &mut Client,
+    goals: &BTreeMap<TopicPartition, Goal>,
+    current: impl Fn(&TopicPartition) -> Option<i64>,
+) -> Result<BTreeMap<TopicPartition, Move>, NoPlan> {
+    let partitions: BTreeSet<TopicPartition> = goals.keys().cloned().collect();
     let mut ask = |partitions: &BTreeSet<TopicPartition>, time| -> Result<BTreeMap<TopicPartition, i64>, Failure> {
         client.log_offsets(partitions, time)?.into_iter().map(|(at, offset)| Ok((at, offset?))).collect()
     };
@@ -137,12 +157,8 @@ pub fn plan(
         at_time.extend(ask(&partitions, time)?);
     }
     let choose = |(at, goal): (&TopicPartition, &Goal)| {
-        let facts = Facts {
-            committed: committed.get(at).map(|committed| committed.offset),
-            start: start[at],
-            end: end[at],
-            at_time: at_time.get(at).copied().unwrap_or(-1),
-        };
+        let facts =
+            Facts { committed: current(at), start: start[at], end: end[at], at_time: at_time.get(at).copied().unwrap_or(-1) };
         let change = goal.choose(facts).ok_or_else(|| NoPlan::NoOffset(at.clone()))?;
         Ok((at.clone(), change))
     };

@@ -1,7 +1,7 @@
 //! `ottla group`: lists, describes, resets and deletes consumer groups.
 //!
-//! `ottla group` works with classic groups and with groups of the consumer protocol (KIP-848), whichever client library their
-//! members use. The flags of Kafka's `kafka-consumer-groups` have the same names here.
+//! `ottla group` works with groups of every type, whichever client library their members use. The flags of Kafka's
+//! `kafka-consumer-groups` have the same names here.
 
 mod offsets_file;
 
@@ -53,9 +53,12 @@ pub enum GroupCommand {
         #[command(flatten)]
         print: Print,
     },
-    /// Reset the committed offsets of a consumer group, so that its consumers reread or skip records.
+    /// Reset the offsets of a group, so that its consumers reread or skip records.
     ///
     /// By default, the command only prints the new offsets. To commit them, stop all consumers of the group and add --execute.
+    ///
+    /// A share group gets new start offsets. Its consumers then get all records from there on, also those that they have
+    /// acknowledged. A group that does not exist becomes a consumer group.
     #[command(
         visible_long_flag_alias = "reset-offsets",
         after_help = "Examples:\n  ottla group reset billing --topic orders --to-earliest\n  \
@@ -185,18 +188,31 @@ impl ResetTarget {
         topics: &[Scope],
         rows: &[Row],
     ) -> Result<BTreeMap<TopicPartition, Move>, NoPlan> {
-        let goals = match self.goal() {
+        self.plan_of_type(client, GroupType::Consumer, group, topics, rows)
+    }
+
+    fn plan_of_type(
+        &self,
+        client: &mut Client,
+        kind: GroupType,
+        group: &str,
+        topics: &[Scope],
+        rows: &[Row],
+    ) -> Result<BTreeMap<TopicPartition, Move>, NoPlan> {
+        let goals: BTreeMap<TopicPartition, Goal> = match self.goal() {
             Some(goal) => {
-                let partitions = if topics.is_empty() {
-                    client.committed(group, None)?.into_keys().collect()
-                } else {
+                let partitions = if !topics.is_empty() {
                     Scope::partitions(client, topics)?
+                } else if kind == GroupType::Share {
+                    client.share_offsets(group)?.into_keys().collect()
+                } else {
+                    client.committed(group, None)?.into_keys().collect()
                 };
                 partitions.into_iter().map(|at| (at, goal)).collect()
             }
             None => rows.iter().filter(|row| row.is_for(group)).map(|row| (row.at.clone(), Goal::Offset(row.offset))).collect(),
         };
-        reset::plan(client, group, &goals)
+        if kind == GroupType::Share { reset::plan_share(client, group, goals) } else { reset::plan(client, group, &goals) }
     }
 
     /// The goal for each partition; `None`: a file has them.
@@ -234,7 +250,10 @@ impl GroupCommand {
             GroupCommand::DeleteOffsets { group, topic, reach, print } => {
                 let (group, mut client) = (group.as_str(), reach.client());
                 if client.group_of_type(GroupType::Share, group).is_ok() {
-                    return Err(refuse_share_group(group, "--delete-offsets"));
+                    let group = printable(group);
+                    return Err(Failed(format!(
+                        "group {group} is a share group: use `ottla kafka-share-groups --delete-offsets`"
+                    )));
                 }
                 let partitions = Scope::partitions(&mut client, &topic)?;
                 let answers = client.delete_offsets(group, &partitions).map_err(|failure| explain(group, &failure))?;
@@ -337,11 +356,6 @@ fn share_offsets(client: &mut Client, name: &str) -> Result<Section, Failed> {
     Ok(offsets)
 }
 
-/// The refusal of a command that changes committed offsets.
-fn refuse_share_group(group: &str, option: &str) -> Failed {
-    Failed(format!("group {} is a share group: use `ottla kafka-share-groups {option}`", printable(group)))
-}
-
 fn members(group: &Group) -> Section {
     let mut section = Section::new("members", &["member", "instance", "client id", "host", "partitions"]);
     for member in &group.members {
@@ -370,8 +384,9 @@ pub fn partitions(assignment: &Assignment) -> String {
 impl Reset {
     fn run(&self) -> Result<(), Failed> {
         let (group, mut client) = (self.group.as_str(), self.reach.client());
-        match client.any_group(group) {
-            Ok((GroupType::Share, _)) => return Err(refuse_share_group(group, "--reset-offsets")),
+        let described = client.any_group(group);
+        let kind = described.as_ref().map_or(GroupType::Consumer, |(kind, _)| *kind);
+        match described {
             Ok((_, found)) if !found.members.is_empty() && !self.execute => {
                 eprintln!("warning: group {} has members: stop its consumers before you add --execute", printable(group));
             }
@@ -389,7 +404,7 @@ impl Reset {
         }
         let rows = self.target.rows(&mut client, &[group.to_owned()]);
         let plan = rows
-            .and_then(|rows| self.target.plan(&mut client, group, &self.topic, &rows))
+            .and_then(|rows| self.target.plan_of_type(&mut client, kind, group, &self.topic, &rows))
             .map_err(|why| Failed(why.to_string()))?;
         for (at, change) in &plan {
             if let Some(Adjusted::TooHigh(wish) | Adjusted::TooLow(wish)) = change.adjusted {
@@ -397,7 +412,12 @@ impl Reset {
             }
         }
         if self.execute && !plan.is_empty() {
-            client.commit(group, Committer::OUTSIDE, &reset::offsets(&plan)).map_err(|failure| explain(group, &failure))?;
+            let stored = if kind == GroupType::Share {
+                client.alter_share_offsets(group, &plan.iter().map(|(at, change)| (at.clone(), change.then)).collect())
+            } else {
+                client.commit(group, Committer::OUTSIDE, &reset::offsets(&plan))
+            };
+            stored.map_err(|failure| explain(group, &failure))?;
         }
         let mut report = Report::default();
         report.add(changes(&plan));
