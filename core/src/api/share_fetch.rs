@@ -2,7 +2,7 @@
 //! and writes the response. `broker::sharing` does the work.
 
 use super::View;
-use super::share_job::{INVALID, Named, ShareJob, ShareRequest, error_fields, member, name};
+use super::share_job::{INVALID, ShareJob, ShareRequest, error_fields, member, named_partitions, share_response};
 use crate::ids::TopicPartition;
 use crate::protocol::messages::share_fetch::{Request, Response, response};
 use crate::share::Fault;
@@ -15,14 +15,8 @@ const RECORD_LIMIT: i8 = 1;
 
 /// Checks a request as a whole.
 pub(crate) fn read(view: &View<'_>, request: Request) -> Result<ShareRequest, Fault> {
-    let (member, mut named) = (member(view, request.group_id, request.member_id)?, Named::new());
-    for topic in request.topics {
-        for one in topic.partitions {
-            let batches =
-                one.acknowledgement_batches.into_iter().map(|it| (it.first_offset, it.last_offset, it.acknowledge_types));
-            name(&mut named, topic.topic_id, one.partition_index, batches)?;
-        }
-    }
+    let member = member(view, request.group_id, request.member_id)?;
+    let named = named_partitions!(request.topics)?;
     let (epoch, has_renewals) = (request.share_session_epoch, request.is_renew_ack);
     if (epoch == OPEN && named.values().any(|batches| !batches.is_empty()))
         || (has_renewals && [request.max_wait_ms, request.min_bytes, request.max_bytes, request.max_records] != [0; 4])
@@ -47,10 +41,7 @@ pub(crate) fn read(view: &View<'_>, request: Request) -> Result<ShareRequest, Fa
 
 /// Answers the client.
 pub(crate) fn respond(view: &View<'_>, outcome: Result<ShareJob, Fault>) -> Response {
-    let (error_code, error_message) = error_fields(outcome.as_ref().err().copied());
-    let job = outcome.unwrap_or_default();
-    let acquisition_lock_timeout_ms = job.lock_ms.try_into().unwrap_or(i32::MAX);
-    let (topics, leaders) = job.entries(view, |partition_index, (leader_id, leader_epoch), part| {
+    share_response!(share_fetch, view, outcome, |partition_index, (leader_id, leader_epoch), part| {
         let (error_code, error_message) = error_fields(part.error);
         let (acknowledge_error_code, acknowledge_error_message) = error_fields(part.acknowledged.and_then(Result::err));
         let acquired = part.delivery.ranges.into_iter().map(|(first_offset, (end, count))| response::AcquiredRecords {
@@ -68,20 +59,5 @@ pub(crate) fn respond(view: &View<'_>, outcome: Result<ShareJob, Fault>) -> Resp
             records: part.delivery.batches.into_values().collect::<Vec<_>>().into(),
             acquired_records: acquired.collect(),
         }
-    });
-    let responses = topics.into_iter().map(|(topic_id, partitions)| response::Responses { topic_id, partitions }).collect();
-    let leaders = leaders.into_iter().map(|at| response::NodeEndpoints {
-        node_id: at.broker.0,
-        host: at.host.into(),
-        port: at.port.into(),
-        rack: at.rack.map(Into::into),
-    });
-    Response {
-        throttle_time_ms: 0,
-        error_code,
-        error_message,
-        acquisition_lock_timeout_ms,
-        responses,
-        node_endpoints: leaders.collect(),
-    }
+    })
 }

@@ -87,6 +87,48 @@ pub(super) fn name(
     if named.len() > SHARE_FETCH_PARTITIONS_MAX { Err(TOO_MANY_PARTITIONS) } else { Ok(()) }
 }
 
+/// The [`Named`] partitions of a request, or a [`Fault`]. The two APIs have the same fields in different generated types.
+macro_rules! named_partitions {
+    ($topics:expr) => {
+        $topics.into_iter().try_fold($crate::api::share_job::Named::new(), |mut named, topic| {
+            for one in topic.partitions {
+                let batches = one.acknowledgement_batches.into_iter();
+                let batches = batches.map(|it| (it.first_offset, it.last_offset, it.acknowledge_types));
+                $crate::api::share_job::name(&mut named, topic.topic_id, one.partition_index, batches)?;
+            }
+            Ok::<_, $crate::share::Fault>(named)
+        })
+    };
+}
+
+/// The response of the API with this module name. `$entry` builds the entry of a partition, as in [`ShareJob::entries`].
+macro_rules! share_response {
+    ($api:ident, $view:ident, $outcome:ident, $entry:expr) => {{
+        use $crate::protocol::messages::$api as message;
+        let (error_code, error_message) = $crate::api::share_job::error_fields($outcome.as_ref().err().copied());
+        let job = $outcome.unwrap_or_default();
+        let acquisition_lock_timeout_ms = job.lock_ms.try_into().unwrap_or(i32::MAX);
+        let (topics, leaders) = job.entries($view, $entry);
+        let topics = topics.into_iter().map(|(topic_id, partitions)| message::response::Responses { topic_id, partitions });
+        let leaders = leaders.into_iter().map(|at| message::response::NodeEndpoints {
+            node_id: at.broker.0,
+            host: at.host.into(),
+            port: at.port.into(),
+            rack: at.rack.map(Into::into),
+        });
+        message::Response {
+            throttle_time_ms: 0,
+            error_code,
+            error_message,
+            acquisition_lock_timeout_ms,
+            responses: topics.collect(),
+            node_endpoints: leaders.collect(),
+        }
+    }};
+}
+
+pub(super) use {named_partitions, share_response};
+
 /// The code and the message of an outcome.
 pub(super) fn error_fields(fault: Option<Fault>) -> (i16, Option<Text>) {
     fault.map_or((0, None), |(error, message)| (error.code(), (!message.is_empty()).then(|| message.into())))
