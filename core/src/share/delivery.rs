@@ -64,8 +64,9 @@ impl Delivery {
             let portion = portion(&offer, settings);
             let wanted = if demand.is_exact { demand.records } else { demand.records.min(demand.batch_size.max(1)) };
             let enough = offer.offsets.end.min(first.saturating_add(wanted));
-            // As in Kafka, the rest of a batch that an earlier fetch has cut is a range of its own.
-            let cut = batches.first().filter(|batch| demand.is_exact && batch.offsets.start < first);
+            // As in Kafka, the rest of a batch that a fetch or an acknowledgement has cut is a range of its own.
+            let keeps_cuts = demand.is_exact || (offer.width.is_some() && portion.is_none());
+            let cut = batches.first().filter(|batch| keeps_cuts && batch.offsets.start < first);
             let enough = cut.map_or(enough, |batch| enough.min(batch.offsets.end));
             let bound = if offer.width.is_some() { offer.offsets.end } else { window.start().saturating_add(SHARE_RECORDS_MAX) };
             let bound = if demand.is_exact { enough } else { bound }.min(first.saturating_add(portion.unwrap_or(i64::MAX)));

@@ -145,3 +145,15 @@ fn a_group_gets_the_new_records_at_offsets_that_the_log_had_lost() {
     queue.produce(6);
     assert_eq!(queue.fetch("a", 9), [(1, 1, 2), (2, 7, 1)]);
 }
+
+#[test]
+fn the_rest_of_a_partly_accepted_batch_comes_again_as_a_range_of_its_own() {
+    let mut queue = Queue::new(&[]);
+    queue.produce(2);
+    queue.produce(1);
+    queue.fetch("a", 9);
+    queue.acknowledge("a", (0, 0), Accept);
+    queue.rig.close();
+    let whole_batches = share_fetch::Request { share_acquire_mode: 0, batch_size: 9, ..queue.request("b", 9) };
+    assert_eq!(acquired(&queue.ask(&whole_batches)), [(1, 1, 2), (2, 2, 2)]);
+}
