@@ -27,7 +27,7 @@ const STANDINGS: [Standing; 4] =
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
 pub struct Progress {
-    /// Names this state. A leader may replace only the state whose stamp it knows. 0 stands for no state.
+    /// Names this state. A leader may replace only the state whose stamp it knows. It is 0 before the first fetch or reset.
     pub stamp: u64,
     /// The epoch of the leader that wrote it; -1 after a reset.
     pub leader_epoch: i32,

@@ -126,6 +126,21 @@ pub(super) fn write(turn: &mut Turn<'_>, id: &str, log_id: LogId, progress: Opti
     turn.write_encoded(CoordinatorRecord { key: ProgressRecord::key(id, log_id), value: progress.map(Progress::encode) });
 }
 
+/// The group's last subscriber of these topics has gone. As in Kafka, their partitions stay in the group until an administrator
+/// deletes the offsets, so those that nobody has fetched get a state without a start.
+///
+/// That state has the stamp 0, so it refuses no leader's first write. It only affects listings, so a full turn omits it.
+pub(super) fn keep_listed<'a>(turn: &mut Turn<'_>, id: &str, stored: &ProgressByLog, topics: impl Iterator<Item = &'a Text>) {
+    let cluster = turn.context.cluster;
+    let partitions = topics.filter_map(|name| cluster.topic(name)).flat_map(|topic| &topic.partitions);
+    for partition in partitions.filter(|partition| !stored.contains_key(&partition.log_id)) {
+        if turn.bytes() >= EXPIRY_BYTES_PER_TURN {
+            return;
+        }
+        write(turn, id, partition.log_id, Some(&Progress::at(-1)));
+    }
+}
+
 /// Removes the states of deleted topics. Returns whether the turn had room for all tombstones.
 pub(super) fn expire(turn: &mut Turn<'_>, id: &str, group: &Group) -> bool {
     let cluster = turn.context.cluster;

@@ -157,3 +157,17 @@ fn the_rest_of_a_partly_accepted_batch_comes_again_as_a_range_of_its_own() {
     let whole_batches = share_fetch::Request { share_acquire_mode: 0, batch_size: 9, ..queue.request("b", 9) };
     assert_eq!(acquired(&queue.ask(&whole_batches)), [(1, 1, 2), (2, 2, 2)]);
 }
+
+#[test]
+fn an_empty_group_lists_a_partition_that_nobody_has_fetched() {
+    let mut queue = Queue::new(&[]);
+    queue.produce(2);
+    queue.heartbeat(-1);
+    queue = queue.restart();
+    assert_eq!(queue.describe(), "start=-1 lag=-1 ");
+    queue.heartbeat(0);
+    assert_eq!(queue.fetch("a", 9), [(0, 1, 1)]);
+    queue.acknowledge("a", (0, 1), Accept);
+    queue.heartbeat(-1);
+    assert_eq!(queue.describe(), "start=2 lag=0 locked=0 dead=0");
+}

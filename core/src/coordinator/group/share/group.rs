@@ -127,6 +127,20 @@ impl ShareGroup {
         self.subscriptions.has_topic(topic)
     }
 
+    /// The subscriptions after one member has changed from `old` to `new`.
+    pub(super) fn subscriptions_after(&self, old: Option<&Member>, new: Option<&Member>) -> Subscriptions {
+        let mut after = self.subscriptions.clone();
+        old.into_iter().for_each(|old| after.remove(&old.subscription));
+        new.into_iter().for_each(|new| _ = after.add(&new.subscription));
+        after
+    }
+
+    /// The topics that lose their last subscriber by such a change.
+    pub(super) fn abandoned_topics<'a>(&self, old: &'a Member, new: Option<&Member>) -> impl Iterator<Item = &'a Text> + use<'a> {
+        let after = self.subscriptions_after(Some(old), new);
+        old.subscription.topics.iter().filter(move |topic| !after.has_topic(topic))
+    }
+
     /// Kafka's name of its state.
     pub fn state(&self) -> &'static str {
         if self.is_empty() { "Empty" } else { "Stable" }

@@ -19,7 +19,7 @@ use crate::coordinator::group::consumer::partitions::{Partitions, by_topic};
 use crate::coordinator::group::consumer::refusal::Refusal;
 use crate::coordinator::group::consumer::subscriptions::Subscription;
 use crate::coordinator::group::timing::Timing;
-use crate::coordinator::group::{Answer, Client, Groups, Timer, Turn};
+use crate::coordinator::group::{Answer, Client, Groups, Timer, Turn, progress};
 use crate::coordinator::{Caller, Context, CoordinatorChange, CoordinatorRecord, Why};
 use crate::ids::{LogId, TopicPartition};
 use crate::protocol::Text;
@@ -40,13 +40,13 @@ pub fn heartbeat(groups: &Groups, turn: &mut Turn<'_>, live: &mut Live, caller: 
     let (group_id, id) = (&request.group_id, &request.member_id);
     let decided = check(request).and_then(|()| match (groups.share(group_id), request.member_epoch) {
         (Some(group), LEAVES) => {
-            remove(group, turn, live, group_id, id, Why::Left)?;
+            remove(groups, group, turn, live, group_id, id, Why::Left)?;
             Ok(Response { member_id: Some(id.clone()), member_epoch: LEAVES, ..Response::default() })
         }
-        (Some(group), _) => stay(group, turn, live, client, request),
+        (Some(group), _) => stay(groups, group, turn, live, client, request),
         (None, 0) => {
             ShareGroup::check_new(groups, turn.context, group_id)?;
-            stay(&ShareGroup::default(), turn, live, client, request)
+            stay(groups, &ShareGroup::default(), turn, live, client, request)
         }
         (None, _) => Err(admission::not_found(groups, group_id, "share")),
     });
@@ -74,6 +74,7 @@ fn check(request: &Request) -> Result<(), Refusal> {
 
 /// A member joins or stays.
 fn stay(
+    groups: &Groups,
     group: &ShareGroup,
     turn: &mut Turn<'_>,
     live: &mut Live,
@@ -106,6 +107,9 @@ fn stay(
         records.push(Records(group_id).assignment(id, Some(member.assignment())));
     }
     turn.write_all(records)?;
+    if let Some(old) = known.filter(|_| has_other_topics) {
+        progress::keep_listed(turn, group_id, groups.progress(group_id), group.abandoned_topics(old, Some(&member)));
+    }
     live.seen.insert(group_id.clone(), context.cluster.topics_revision());
     start_session(turn, group_id, id);
     if has_other_topics {
@@ -204,15 +208,24 @@ pub fn session_over(groups: &Groups, turn: &mut Turn<'_>, live: &mut Live, group
     let Some(group) = groups.share(group_id) else { return };
     let after_ms = Timing::SHARE.session_timeout_ms(turn.context, group_id);
     // Timers run only while the log has room, so this fails only if the member is gone.
-    _ = remove(group, turn, live, group_id, id, Why::SessionEnded { after_ms });
+    _ = remove(groups, group, turn, live, group_id, id, Why::SessionEnded { after_ms });
 }
 
-fn remove(group: &ShareGroup, turn: &mut Turn<'_>, live: &mut Live, group_id: &Text, id: &Text, why: Why) -> Result<(), Refusal> {
+fn remove(
+    groups: &Groups,
+    group: &ShareGroup,
+    turn: &mut Turn<'_>,
+    live: &mut Live,
+    group_id: &Text,
+    id: &Text,
+    why: Why,
+) -> Result<(), Refusal> {
     let member = group.members.get(id).ok_or_else(|| unknown(id))?;
     let (epoch, metadata_hash) = (group.epoch().saturating_add(1), live.hash(turn.context, group_id, group, Some(member), None));
     let mut records = Records(group_id).no_member(id);
     records.push(Records(group_id).epoch(Some(ShareGroupMetadataValue { epoch, metadata_hash })));
     turn.write_all(records)?;
+    progress::keep_listed(turn, group_id, groups.progress(group_id), group.abandoned_topics(member, None));
     turn.timers.cancel(&Timer::ShareSession(group_id.clone(), id.clone()));
     turn.report(CoordinatorChange::Rebalances { group: group_id.clone(), member: member.name(id), why });
     if group.members.len() == 1 {
@@ -239,13 +252,10 @@ impl Live {
     /// topics may have changed.
     fn hash(&self, context: &Context<'_>, id: &Text, group: &ShareGroup, old: Option<&Member>, new: Option<&Member>) -> i64 {
         let has_seen = self.seen.get(id) == Some(&context.cluster.topics_revision());
-        let [old, new] = [old, new].map(|member| member.map(|member| &member.subscription));
-        if has_seen && old == new {
+        if has_seen && old.map(|old| &old.subscription) == new.map(|new| &new.subscription) {
             return group.metadata_hash();
         }
-        let mut after = group.subscriptions.clone();
-        old.into_iter().for_each(|old| after.remove(old));
-        new.into_iter().for_each(|new| _ = after.add(new));
+        let after = group.subscriptions_after(old, new);
         let is_same = has_seen && after.topics().eq(group.subscriptions.topics());
         if is_same { group.metadata_hash() } else { hash_of(context.cluster, after.topics()) }
     }

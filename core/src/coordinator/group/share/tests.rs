@@ -58,6 +58,17 @@ fn members_share_partitions_and_take_over_those_of_an_expired_one() {
     assert_eq!(told(rig, beat("a", 0)).0, 2);
 }
 
+#[test]
+fn a_group_keeps_the_partitions_of_a_topic_that_its_last_subscriber_drops() {
+    let rig = &mut rig();
+    let epochs = ["a", "b"].map(|member| (member, send(rig, beat(member, 0)).member_epoch));
+    let kept = epochs.map(|(member, epoch)| {
+        send(rig, Request { subscribed_topic_names: Some(Vec::new()), ..beat(member, epoch) });
+        rig.groups().progress("g").len()
+    });
+    assert_eq!(kept, [0, 2]);
+}
+
 /// Kafka 4.3.1 writes the same for a first member without partitions, apart from names, hash and time.
 #[test]
 fn the_records_have_kafkas_bytes() {
