@@ -32,6 +32,8 @@ pub(crate) struct OpenLag {
     place: [usize; 3],
     delivered_end: i64,
     unfinished: i64,
+    /// Whether an administrator has set the start. As in Kafka, a start beyond the end of the log then has a negative lag.
+    is_reset: bool,
 }
 
 /// Asks the coordinator of each group.
@@ -82,12 +84,17 @@ impl OffsetsReport {
         for partition_index in asked.partitions.into_iter().filter(|number| seen.insert(*number)) {
             let mut entry = response::Partitions { partition_index, ..unknown.clone() };
             let stored = topic.ok().and_then(|topic| states.get_key_value(&topic.partition(partition_index)?.log_id));
-            if let Some((log_id, progress)) = stored.filter(|(_, progress)| progress.end >= 0) {
+            if let Some((log_id, progress)) = stored.filter(|(_, progress)| progress.end != -1) {
                 (entry.start_offset, entry.leader_epoch) = (progress.start(), progress.leader_epoch.max(0));
                 let locked = progress.count(|standing| standing == Standing::Locked);
                 entry.error_message = Some(format!("locked={locked} dead={}", progress.dead).into());
                 let place = [self.response.groups.len(), position, partitions.len()];
-                let lag = OpenLag { place, delivered_end: progress.end, unfinished: progress.count(|_| true) };
+                let lag = OpenLag {
+                    place,
+                    delivered_end: progress.end,
+                    unfinished: progress.count(|_| true),
+                    is_reset: progress.leader_epoch < 0,
+                };
                 self.open.entry(*log_id).or_default().push(lag);
             }
             partitions.push(entry);
@@ -97,10 +104,12 @@ impl OffsetsReport {
 
     /// Takes the high watermark of a log. Without one, the lag stays unknown.
     pub(crate) fn settle(&mut self, log_id: LogId, end: Option<i64>) {
-        for OpenLag { place: [group, topic, partition], delivered_end, unfinished } in
+        for OpenLag { place: [group, topic, partition], delivered_end, unfinished, is_reset } in
             self.open.remove(&log_id).unwrap_or_default()
         {
-            let lag = end.map_or(-1, |end| end.max(delivered_end) - delivered_end + unfinished);
+            // A deposed leader may report an end that the group has passed.
+            let end = end.map(|end| if is_reset { end } else { end.max(delivered_end) });
+            let lag = end.map_or(-1, |end| end.saturating_sub(delivered_end).saturating_add(unfinished));
             self.response.groups[group].topics[topic].partitions[partition].lag = lag;
         }
     }

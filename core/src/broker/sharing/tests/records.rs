@@ -108,7 +108,10 @@ fn a_reset_wins_over_a_session_that_outlives_its_member() {
     assert_eq!(queue.fetch("a", 9), [(2, 3, 1)]);
     alter(&mut queue, i64::MAX);
     queue = queue.restart();
-    assert_eq!((queue.fetch("a", 9), queue.describe()), (vec![], format!("start={} lag=0 locked=0 dead=0", i64::MAX)));
+    assert_eq!(
+        (queue.fetch("a", 9), queue.describe()),
+        (vec![], format!("start={} lag={} locked=0 dead=0", i64::MAX, 4 - i64::MAX))
+    );
 }
 
 #[test]
@@ -170,4 +173,15 @@ fn an_empty_group_lists_a_partition_that_nobody_has_fetched() {
     queue.acknowledge("a", (0, 1), Accept);
     queue.heartbeat(-1);
     assert_eq!(queue.describe(), "start=2 lag=0 locked=0 dead=0");
+}
+
+#[test]
+fn a_reset_to_an_offset_outside_the_log_is_described_as_in_kafka() {
+    let mut queue = Queue::new(&[]);
+    queue.produce(6);
+    queue.heartbeat(-1);
+    for (start, lag) in [(100, -94), (-5, 11), (i64::MIN, i64::MAX)] {
+        assert_eq!(alter(&mut queue, start), 0);
+        assert_eq!(queue.describe(), format!("start={start} lag={lag} locked=0 dead=0"));
+    }
 }
