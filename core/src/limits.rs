@@ -101,6 +101,8 @@ pub const MARKERS_PER_ROUND_MAX: usize = 10_000;
 /// Unfinished records of a share group in one partition. A fetch gets whole batches, so it may exceed
 /// `share.partition.max.record.locks`. At this limit, it gets a part of a batch.
 pub const SHARE_RECORDS_MAX: i64 = 32_768;
+/// Share sessions of one connection. A further one gets SHARE_SESSION_LIMIT_REACHED. A share consumer needs one.
+pub const SHARE_SESSIONS_PER_CONNECTION_MAX: usize = 32;
 /// Partitions in one share session or one of its requests. With more, the request gets SHARE_SESSION_LIMIT_REACHED.
 pub const SHARE_FETCH_PARTITIONS_MAX: usize = 10_000;
 /// Partitions in all share sessions of a broker. A request that adds more gets SHARE_SESSION_LIMIT_REACHED.

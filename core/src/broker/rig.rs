@@ -61,6 +61,8 @@ pub(crate) struct Rig {
     answers: SortedMap<u64, Option<Bytes>>,
     /// Whether the broker said that it may be stopped.
     pub(crate) is_stopped: bool,
+    /// The connection of the next requests.
+    pub(crate) connection: ConnectionId,
     /// Requests whose connection was closed.
     pub(crate) closed: SortedSet<u64>,
     /// What the broker told of topics that want a codec of their own.
@@ -121,6 +123,7 @@ impl Rig {
             markers: 0,
             number: 0,
             answers: SortedMap::new(),
+            connection: ConnectionId(1),
             closed: SortedSet::new(),
             intakes: Intakes::default(),
             security: Vec::new(),
@@ -215,7 +218,7 @@ impl Rig {
         add(&mut request);
         let number = self.number;
         self.number += 1;
-        self.step(Input::Request { connection: ConnectionId(1), number: RequestNumber(number), request: Box::new(request) });
+        self.step(Input::Request { connection: self.connection, number: RequestNumber(number), request: Box::new(request) });
         number
     }
 
@@ -247,7 +250,7 @@ impl Rig {
         let number = self.number;
         self.number += 1;
         let mut out = Outputs::default();
-        self.broker.ask_tally(self.now, ConnectionId(1), RequestNumber(number), ask, &mut out);
+        self.broker.ask_tally(self.now, self.connection, RequestNumber(number), ask, &mut out);
         self.perform(out);
         number
     }
@@ -271,7 +274,7 @@ impl Rig {
 
     /// The client goes away.
     pub(crate) fn close(&mut self) {
-        self.step(Input::Closed { connection: ConnectionId(1) });
+        self.step(Input::Closed { connection: self.connection });
     }
 
     /// Whether a request ended without an answer and without closing.

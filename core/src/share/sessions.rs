@@ -2,13 +2,14 @@
 //!
 //! A session ends when its member closes it, or with the connection that opened it.
 //!
-//! Invariant: all sessions together have at most [`SHARE_SESSIONS_PARTITIONS_MAX`] partitions.
+//! Invariants: all sessions together have at most [`SHARE_SESSIONS_PARTITIONS_MAX`] partitions. A connection has at most
+//! [`SHARE_SESSIONS_PER_CONNECTION_MAX`] sessions; Kafka limits only those of the whole broker.
 //!
 //! Source: KIP-932, and the answers of a real Kafka 4.3.1.
 
 use super::Fault;
 use crate::ids::{ConnectionId, TopicPartition};
-use crate::limits::{SHARE_FETCH_PARTITIONS_MAX, SHARE_SESSIONS_PARTITIONS_MAX};
+use crate::limits::{SHARE_FETCH_PARTITIONS_MAX, SHARE_SESSIONS_PARTITIONS_MAX, SHARE_SESSIONS_PER_CONNECTION_MAX};
 use crate::protocol::{ErrorCode, Text};
 use crate::sorted::{SortedMap, SortedSet};
 
@@ -58,6 +59,9 @@ impl Sessions {
 
     /// Opens a session without partitions, in place of the member's previous one.
     pub(crate) fn open(&mut self, member: &Member, connection: ConnectionId, sessions_max: usize) -> Result<(), Fault> {
+        if self.members_of(connection).filter(|other| *other != member).count() >= SHARE_SESSIONS_PER_CONNECTION_MAX {
+            return Err((ErrorCode::ShareSessionLimitReached, "The connection has too many share sessions."));
+        }
         let fetch = self.close(member).and_then(|previous| previous.fetch);
         if self.len() >= sessions_max {
             return Err((ErrorCode::ShareSessionLimitReached, "The broker has reached group.share.max.share.sessions."));
@@ -101,8 +105,12 @@ impl Sessions {
 
     /// A member whose session this connection has opened.
     pub(crate) fn member_of(&self, connection: ConnectionId) -> Option<Member> {
-        let (found, member) = self.by_connection.range((connection, Member::default())..).next()?;
-        (*found == connection).then(|| member.clone())
+        self.members_of(connection).next().cloned()
+    }
+
+    fn members_of(&self, connection: ConnectionId) -> impl Iterator<Item = &Member> {
+        let from_here = self.by_connection.range((connection, Member::default())..);
+        from_here.take_while(move |(found, _)| *found == connection).map(|(_, member)| member)
     }
 }
 

@@ -2,7 +2,10 @@
 
 use super::super::partitions::REVIEW_MS;
 use super::*;
-use crate::limits::{SHARE_PARTITIONS_MAX, SHARE_READS_KEPT_MAX, SHARE_RECORDS_MAX, SHARE_WRITE_MS_MAX};
+use crate::ids::ConnectionId;
+use crate::limits::{
+    SHARE_PARTITIONS_MAX, SHARE_READS_KEPT_MAX, SHARE_RECORDS_MAX, SHARE_SESSIONS_PER_CONNECTION_MAX, SHARE_WRITE_MS_MAX,
+};
 
 #[test]
 fn locks_end_at_their_limit_and_a_huge_batch_is_cut() {
@@ -23,11 +26,29 @@ fn sessions_and_share_partitions_have_limits_and_unused_state_goes() {
     assert_eq!(queue.ask(&request).responses[0].partitions[0].error_code, ErrorCode::KafkaStorageError.code());
     queue.rig.broker.sharing.loaded = 0;
     for member in 2..=201 {
+        queue.rig.connection = ConnectionId(member);
         let request = queue.request(&member.to_string(), 1);
         assert_eq!(queue.ask(&request).error_code, if member > 200 { ErrorCode::ShareSessionLimitReached.code() } else { 0 });
     }
     queue.rig.advance(2 * REVIEW_MS + 1);
     assert_eq!((queue.rig.broker.sharing.loaded, queue.rig.broker.sharing.next_deadline()), (0, None));
+}
+
+#[test]
+fn one_connection_cannot_take_all_sessions() {
+    let (mut queue, full) = (Queue::new(&[]), ErrorCode::ShareSessionLimitReached.code());
+    let mut ask = |connection, member: &str, share_session_epoch| {
+        queue.rig.connection = ConnectionId(connection);
+        let request = share_fetch::Request { share_session_epoch, ..queue.request(member, 1) };
+        queue.ask(&request).error_code
+    };
+    for member in 0..SHARE_SESSIONS_PER_CONNECTION_MAX {
+        assert_eq!(ask(1, &member.to_string(), 0), 0);
+    }
+    assert_eq!([ask(1, "a", 0), ask(2, "a", 0)], [full, 0]);
+    assert_eq!([ask(1, "a", 0), ask(2, "a", 1)], [full, 0], "a refusal leaves the member's session open");
+    assert_eq!(ask(1, "0", 0), 0, "a member may replace its own session");
+    assert_eq!([ask(1, "0", -1), ask(1, "b", 0)], [0, 0], "a closed session makes room");
 }
 
 #[test]
@@ -110,6 +131,7 @@ fn the_stored_bytes_grow_at_most_linearly_from_100_to_1000_members() {
             queue.rig.advance((500 * (offset / 2 + 1) / members - 500 * (offset / 2) / members).unsigned_abs());
         };
         for member in 0..members {
+            queue.rig.connection = ConnectionId(member.unsigned_abs());
             let request = queue.request(&member.to_string(), 2);
             queue.rig.send(&request, 2);
         }
