@@ -112,6 +112,18 @@ impl RemoteLog {
         &self.segments[self.segments.partition_point(|segment| segment.end <= offset)..]
     }
 
+    /// The segments that end after `offset`, up to the first gap. The list has a gap only if damage has destroyed one of its entries.
+    pub(crate) fn until_gap(&self, offset: Offset) -> impl Iterator<Item = &RemoteSegment> {
+        let mut next = self.first_offset().map_or(offset, |first| first.max(offset));
+        self.after(offset).iter().take_while(move |segment| segment.id.base <= core::mem::replace(&mut next, segment.end))
+    }
+
+    /// The first offset from `offset` on that lies in a gap, or else the end of the list.
+    pub(crate) fn gap_or_end(&self, offset: Offset) -> Offset {
+        let unlisted = if self.after(offset).is_empty() { self.end() } else { offset };
+        self.until_gap(offset).last().map_or(unlisted, |last| last.end)
+    }
+
     /// Applies a committed entry. After a restart or a snapshot, earlier entries come again, and change nothing.
     pub(crate) fn apply(&mut self, index: Index, command: RemoteCommand) {
         if index <= self.applied {

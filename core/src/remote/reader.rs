@@ -41,7 +41,7 @@ pub(crate) enum Unread {
     Loading,
     /// The store is away, or the object is missing or damaged.
     Failed(ErrorCode),
-    /// The store has no such record. The reader goes on in the local log.
+    /// The store has no such record before a gap or the end of the list. The reader goes on in the local log.
     Passed,
 }
 
@@ -56,7 +56,10 @@ impl RemoteReader {
         if tier.log.first_offset().is_some_and(|first| first <= from) && !tier.log.covers(from) {
             return Err(Unread::Failed(ErrorCode::CorruptMessage));
         }
-        let (segment, row) = self.find(now, tier, from, i64::MIN)?;
+        let (segment, row) = match self.find(now, tier, from, i64::MIN) {
+            Err(Unread::Passed) if tier.log.gap_or_end(from) < tier.log.end() => Err(Unread::Failed(ErrorCode::CorruptMessage)),
+            found => found,
+        }?;
         let records = self.take(now, tier, (segment, row), from, bytes_max)?;
         self.read_ahead(now, tier, row.end);
         Ok(records)
@@ -80,7 +83,7 @@ impl RemoteReader {
     }
 
     fn find<'a>(&self, now: Instant, tier: Tier<'a>, from: Offset, time: i64) -> Result<(&'a RemoteSegment, ObjectRow), Unread> {
-        for segment in tier.log.after(from).iter().filter(|segment| segment.max_timestamp >= time) {
+        for segment in tier.log.until_gap(from).filter(|segment| segment.max_timestamp >= time) {
             let first = |index: &RemoteIndex| index.after(from).iter().find(|row| row.max_timestamp >= time).copied();
             if let Some(row) = self.with_index(now, tier, segment, first)? {
                 return Ok((segment, row));

@@ -38,6 +38,10 @@ impl ListOffsetsJob {
             (Err(Unread::Loading), _) if self.is_late => self.found(Found::failed(ErrorCode::RequestTimedOut)),
             (Err(Unread::Loading), _) => self.awaits_object = true,
             (Err(Unread::Failed(error)), _) => self.found(Found::failed(error)),
+            // The record may be in a segment that the list has lost.
+            (Err(Unread::Passed), _) if tier.log.gap_or_end(from) < log.raft.log().log_start() => {
+                self.found(Found::failed(ErrorCode::CorruptMessage));
+            }
             (Err(Unread::Passed), Wanted::Newest(_)) => self.passed(log, lookup, lookup.end),
             (Err(Unread::Passed), Wanted::AtOrAfter(time)) => {
                 self.passed(log, lookup, log.raft.log().first_batch_at_time(time, lookup.end).unwrap_or(lookup.end));

@@ -40,8 +40,11 @@ impl Broker {
         } else {
             (start > remote.start).then_some(RemoteCommand::Start(start))
         };
-        let uploaded =
-            if mutant.is(Mutant::LocalDeletedBeforeUpload) { partition.last_stable_offset(raft) } else { remote.end() };
+        let uploaded = if mutant.is(Mutant::LocalDeletedBeforeUpload) {
+            partition.last_stable_offset(raft)
+        } else {
+            remote.gap_or_end(log.log_start())
+        };
         let local = log.expired(now.wall.0, settings.local_ms, settings.local_bytes, uploaded, mutant);
         let local = local.filter(|_| settings.is_copied()).unwrap_or(log.log_start()).max(start);
         let local = raft.is_start_news(local).then_some(Proposal::LogStart(local));

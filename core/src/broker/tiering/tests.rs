@@ -107,6 +107,16 @@ impl World {
         self.ask(&delete_records::DeleteRecordsRequest { topics, timeout_ms: 900 }, 2).topics[0].partitions[0].low_watermark
     }
 
+    /// Makes the list lose all segments but these.
+    fn keep_listed(&mut self, kept: [usize; 2]) {
+        let tier = self.rig.broker.local.partitions.iter().next().unwrap().remote();
+        let (log_id, next) = (tier.log_id, tier.log.applied.0 + 1);
+        let [first, second] = kept.map(|number: usize| RemoteCommand::Add(tier.log.segments[number], Index(0)));
+        for (index, command) in (next..).zip([RemoteCommand::Clear(Offset(0)), first, second]) {
+            self.rig.broker.local.partitions.apply_remote(log_id, Index(index), command);
+        }
+    }
+
     fn segments(&self) -> usize {
         self.objects.keys().filter(|name| name.ends_with("/index")).count()
     }
@@ -343,17 +353,28 @@ fn a_leader_with_older_settings_than_the_last_upload_keeps_the_remote_records() 
 fn a_segment_that_the_list_has_lost_is_an_error() {
     for (kept, lost_offset) in [([0, 2], 4), ([0, 1], 8)] {
         let mut world = World::filled();
-        let tier = world.rig.broker.local.partitions.iter().next().unwrap().remote();
-        let (log_id, next) = (tier.log_id, tier.log.applied.0 + 1);
-        let [first, second] = kept.map(|number: usize| RemoteCommand::Add(tier.log.segments[number], Index(0)));
-        for (index, command) in (next..).zip([RemoteCommand::Clear(Offset(0)), first, second]) {
-            world.rig.broker.local.partitions.apply_remote(log_id, Index(index), command);
+        world.keep_listed(kept);
+        assert_eq!(world.offsets([11, 90]), [1, 2]);
+        for time in [91, -3] {
+            assert_eq!(world.ask(&listing(time), 11).topics[0].partitions[0].error_code, ErrorCode::CorruptMessage.code());
         }
         assert_eq!(world.fetch(lost_offset).error_code, ErrorCode::CorruptMessage.code());
         for offset in [lost_offset - 1, lost_offset + 4] {
             assert_eq!(first_offset(&world.fetch(offset)), Some(offset));
         }
     }
+}
+
+#[test]
+fn a_local_segment_that_the_list_has_lost_stays_and_is_searched() {
+    let mut world = World::new(1);
+    assert_eq!(set(&mut world.rig, "local.retention.bytes=-2"), None);
+    (0..13).for_each(|time| world.put(0, time, BatchBuilder::new()));
+    world.run(500);
+    world.keep_listed([0, 2]);
+    assert_eq!(set(&mut world.rig, "local.retention.bytes=1"), None);
+    world.run(800);
+    assert_eq!(world.offsets([-2, -3, -4, 1, 5, 9]), [0, 12, 4, 1, 5, 9]);
 }
 
 #[test]
