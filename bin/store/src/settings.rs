@@ -101,6 +101,10 @@ fn credentials(prefix: &str, setting: Lookup<'_>, variable: Lookup<'_>) -> Resul
     if let Some(odd) = keys.iter().position(|key| key.as_ref().is_some_and(is_odd)) {
         return Err(format!("{} has a character that is not printable ASCII", names[odd]));
     }
+    let is_quoted = |key: &String| ['"', '\''].into_iter().any(|quote| key.starts_with(quote) && key.ends_with(quote));
+    if let Some(quoted) = keys.iter().position(|key| key.as_ref().is_some_and(is_quoted)) {
+        return Err(format!("{} has quotes around its value: remove them", names[quoted]));
+    }
     match keys {
         [Some(_), Some(_), _] => Ok(KEY_VARIABLES.into_iter().zip(keys).filter_map(|(name, key)| Some((name, key?))).collect()),
         [Some(_), None, _] => Err(format!("{} is set, so set {} too", names[0], names[1])),

@@ -50,6 +50,15 @@ fn keys_come_from_one_source() {
 }
 
 #[test]
+fn a_key_in_quotes_is_refused() {
+    let with = |secret: &str| read(&[("x.s3.access.key.id", "a"), ("x.s3.secret.access.key", secret)], &[]);
+    for secret in ["\"sesame\"", "'sesame' \r"] {
+        assert_eq!(with(secret).unwrap_err(), "x.s3.secret.access.key has quotes around its value: remove them");
+    }
+    assert_eq!(with("'ses'ame ").unwrap().credentials[1].1, "'ses'ame");
+}
+
+#[test]
 fn no_message_has_a_credential() {
     for bad in [("x.s3.endpoint", "http://me:sesame@host"), ("x.s3.region", "sesame/"), ("x.s3.access.key.id", "“sesame”")] {
         let error = read(&[bad], &VARIABLES).unwrap_err();
