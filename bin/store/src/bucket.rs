@@ -16,8 +16,10 @@ pub(crate) fn client(bucket: &str, settings: &StoreSettings) -> object_store::Re
     #[expect(deprecated, reason = "ring is our only library for cryptography")]
     let _ = rustls::crypto::ring::default_provider().install_default();
     let is_plain = settings.endpoint.as_deref().is_some_and(|endpoint| endpoint.starts_with("http://"));
+    // The client exchanges this token for keys over HTTPS, whatever the endpoint is.
+    let has_token = settings.credentials.iter().any(|(name, _)| *name == "AWS_WEB_IDENTITY_TOKEN_FILE");
     // A machine without root certificates can still reach a server without TLS.
-    let options = ClientOptions::new().with_allow_http(is_plain).with_no_system_certificates(is_plain);
+    let options = ClientOptions::new().with_allow_http(is_plain).with_no_system_certificates(is_plain && !has_token);
     let mut builder = AmazonS3Builder::new()
         .with_bucket_name(bucket)
         .with_client_options(options.with_timeout(REQUEST_TIMEOUT))
