@@ -3,6 +3,7 @@
 //! Each call blocks its thread, so no async task may make one. Several threads may share a store. Names are relative to the
 //! place, with `/` between their parts. An object appears whole or not at all, and is durable when its write returns.
 
+use crate::folders::Folders;
 use crate::{Place, StoreError, StoreSettings, bucket};
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -21,6 +22,7 @@ pub struct Store(Arc<Shared>);
 struct Shared {
     settings: StoreSettings,
     objects: Box<dyn ObjectStore>,
+    folders: Folders,
     /// `None` only while the store is dropped.
     runtime: Option<Runtime>,
 }
@@ -53,7 +55,7 @@ impl Store {
         };
         let runtime = Builder::new_multi_thread().worker_threads(2).thread_name("store").enable_all().build();
         let runtime = Some(runtime.map_err(|error| failure(settings, &error))?);
-        Ok(Store(Arc::new(Shared { settings: settings.clone(), objects, runtime })))
+        Ok(Store(Arc::new(Shared { settings: settings.clone(), objects, folders: Folders::default(), runtime })))
     }
 
     /// Opens a place. Creates a missing folder, for its owner only. A bucket must exist.
@@ -91,7 +93,8 @@ impl Store {
 
     fn write(&self, name: &str, parts: Vec<Bytes>, mode: PutMode) -> Result<(), StoreError> {
         let payload = parts.into_iter().collect();
-        self.run(name, async |path| self.0.objects.put_opts(&path, payload, mode.into()).await.map(drop))
+        self.run(name, async |path| self.0.objects.put_opts(&path, payload, mode.into()).await.map(drop))?;
+        self.on_disk(|root| self.0.folders.sync_written(root, name))
     }
 
     /// Reads an object. One that is larger than `bytes_max` counts as damaged.
@@ -123,7 +126,8 @@ impl Store {
         self.run("", async |_| {
             let results: Vec<_> = self.0.objects.delete_stream(stream::iter(paths).boxed()).collect().await;
             results.into_iter().filter_map(Result::err).find(|error| !is_missing(error)).map_or(Ok(()), Err)
-        })
+        })?;
+        self.on_disk(|root| self.0.folders.sync_deleted(root, names))
     }
 
     /// All objects in `folder` and below it, ascending by name.
@@ -160,13 +164,19 @@ impl Store {
             place if path.is_root() => Err(StoreError::Failed(format!("{place}: a folder to delete needs a name"))),
             Place::Folder(root) => match fs::remove_dir_all(root.join(path.as_ref())) {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => Err(failure(&self.0.settings, &error)),
-                Ok(()) | Err(_) => Ok(()),
+                Ok(()) | Err(_) => self.on_disk(|root| self.0.folders.sync_deleted(root, &[folder.to_string()])),
             },
             Place::Bucket { .. } => self.run(folder, async |path| {
                 let names = self.0.objects.list(Some(&path)).map_ok(|object| object.location).boxed();
                 self.0.objects.delete_stream(names).try_for_each(async |_| Ok(())).await
             }),
         }
+    }
+
+    /// Does the work if the place is a folder.
+    fn on_disk(&self, work: impl FnOnce(&std::path::Path) -> io::Result<()>) -> Result<(), StoreError> {
+        let Place::Folder(root) = self.place() else { return Ok(()) };
+        work(root).map_err(|error| failure(&self.0.settings, &error))
     }
 
     fn run<T>(&self, name: &str, work: impl AsyncFnOnce(Path) -> Result<T, Error>) -> Result<T, StoreError> {
