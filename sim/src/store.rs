@@ -82,7 +82,7 @@ impl SimStore {
                     .objects
                     .get(&name)
                     .and_then(|bytes| damage.map_or(Some(bytes.clone()), |pick| self.damaged(bytes, pick)));
-                return bytes.map_or(StoreResult::Missing, StoreResult::Object);
+                return bytes.map_or(StoreResult::Missing, StoreResult::object);
             }
         }
         StoreResult::Done

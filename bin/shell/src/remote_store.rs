@@ -95,10 +95,10 @@ impl LazyStore {
         };
         match action {
             StoreAction::Put(parts) => store.put(name, parts).map(|()| StoreResult::Done),
-            StoreAction::Get(length) => match store.get(name, length.into()) {
+            StoreAction::Get(length) => match store.get_with_checksum(name, length.into()) {
                 Err(StoreError::Missing(_)) => Ok(StoreResult::Missing),
-                Err(StoreError::Damaged(_)) => Ok(StoreResult::Object(bytes::Bytes::new())),
-                found => found.map(StoreResult::Object),
+                Err(StoreError::Damaged(_)) => Ok(StoreResult::object(bytes::Bytes::new())),
+                found => found.map(|(bytes, checksum)| StoreResult::Object(bytes, checksum)),
             },
             StoreAction::List => store.children(name).map(StoreResult::Folders),
             StoreAction::Delete => store.delete_folder(name).map(|()| StoreResult::Done),

@@ -74,8 +74,8 @@ impl Store {
     /// If the object is missing or damaged, or the store fails.
     pub fn get_segment(&self, folder: &str, object: &SegmentObject) -> Result<Bytes, StoreError> {
         let name = object.name(folder);
-        let bytes = self.get(&name, object.length)?;
-        let found = SegmentObject::of(object.base_offset, object.end_offset, std::slice::from_ref(&bytes));
+        let (bytes, checksum) = self.get_with_checksum(&name, object.length)?;
+        let found = SegmentObject { length: bytes.len() as u64, checksum, ..*object };
         if found == *object { Ok(bytes) } else { Err(StoreError::Damaged(name)) }
     }
 }

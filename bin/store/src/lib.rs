@@ -5,12 +5,14 @@
 //! | `place` | a folder, or `s3://bucket/prefix` |
 //! | `settings` | the endpoint and the keys, from settings or AWS's variables |
 //! | `store`, `bucket` | writes, reads, lists and deletes objects |
+//! | `download` | collects the bytes of an object, with their checksum |
 //! | `folders` | makes new folders and deletions durable |
 //! | `layout` | the names and checksums that backups and tiered storage share |
 
 #![forbid(unsafe_code)]
 
 mod bucket;
+mod download;
 mod error;
 mod folders;
 mod layout;

@@ -3,6 +3,7 @@
 //! Each call blocks its thread, so no async task may make one. Several threads may share a store. Names are relative to the
 //! place, with `/` between their parts. An object appears whole or not at all, and is durable when its write returns.
 
+use crate::download::Downloads;
 use crate::folders::Folders;
 use crate::{Place, StoreError, StoreSettings, bucket};
 use bytes::Bytes;
@@ -22,6 +23,7 @@ pub struct Store(Arc<Shared>);
 struct Shared {
     settings: StoreSettings,
     objects: Box<dyn ObjectStore>,
+    downloads: Downloads,
     folders: Folders,
     /// `None` only while the store is dropped.
     runtime: Option<Runtime>,
@@ -55,7 +57,13 @@ impl Store {
         };
         let runtime = Builder::new_multi_thread().worker_threads(2).thread_name("store").enable_all().build();
         let runtime = Some(runtime.map_err(|error| failure(settings, &error))?);
-        Ok(Store(Arc::new(Shared { settings: settings.clone(), objects, folders: Folders::default(), runtime })))
+        Ok(Store(Arc::new(Shared {
+            settings: settings.clone(),
+            objects,
+            downloads: Downloads::default(),
+            folders: Folders::default(),
+            runtime,
+        })))
     }
 
     /// Opens a place. Creates a missing folder, for its owner only. A bucket must exist.
@@ -102,9 +110,17 @@ impl Store {
     /// # Errors
     /// If the object is missing or too large, or the store fails.
     pub fn get(&self, name: &str, bytes_max: u64) -> Result<Bytes, StoreError> {
+        self.get_with_checksum(name, bytes_max).map(|(bytes, _)| bytes)
+    }
+
+    /// As [`Store::get`], with the [`checksum`](crate::checksum) of the bytes that have arrived.
+    ///
+    /// # Errors
+    /// If the object is missing or too large, or the store fails.
+    pub fn get_with_checksum(&self, name: &str, bytes_max: u64) -> Result<(Bytes, u64), StoreError> {
         let bytes = self.run(name, async |path| {
             let found = self.0.objects.get(&path).await?;
-            if found.meta.size > bytes_max { Ok(None) } else { found.bytes().await.map(Some) }
+            if found.meta.size > bytes_max { Ok(None) } else { self.0.downloads.read(found).await.map(Some) }
         })?;
         bytes.ok_or_else(|| StoreError::Damaged(name.to_string()))
     }

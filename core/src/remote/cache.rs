@@ -8,7 +8,7 @@
 //! object that does not fit beside the indexes.
 
 use super::index::{ObjectRow, RemoteIndex};
-use super::layout::{INDEX, checksum, segment_folder};
+use super::layout::{INDEX, segment_folder};
 use super::upload::whole_batches;
 use super::{StoreResult, Unread};
 use crate::ids::{LogId, Offset};
@@ -144,7 +144,7 @@ impl Cache {
     ) -> Result<(), &'static str> {
         let failed = |error| State::Failed(error, now.plus_ms(RETRY_MS));
         let (state, verdict) = match result {
-            StoreResult::Object(bytes) => match key.check(bytes, mutant) {
+            StoreResult::Object(bytes, checksum) => match key.check(bytes, checksum, mutant) {
                 Some(content) => (State::Ready(Arc::new(content)), Ok(())),
                 None => (failed(ErrorCode::CorruptMessage), Err("damaged")),
             },
@@ -229,8 +229,8 @@ impl ObjectKey {
         format!("{}/{}", segment_folder(self.segment), self.offsets.map_or_else(|| INDEX.to_string(), row))
     }
 
-    fn check(&self, bytes: Bytes, mutant: Mutant) -> Option<Content> {
-        let is_same = bytes.len() as u64 == u64::from(self.length) && checksum(core::slice::from_ref(&bytes)) == self.checksum;
+    fn check(&self, bytes: Bytes, checksum: u64, mutant: Mutant) -> Option<Content> {
+        let is_same = bytes.len() as u64 == u64::from(self.length) && checksum == self.checksum;
         let Some((_, end)) = self.offsets else { return is_same.then(|| RemoteIndex::decode(&bytes))?.map(Content::Index) };
         if !is_same && !mutant.is(Mutant::ObjectNotChecked) {
             return None;

@@ -44,12 +44,22 @@ pub struct StoreDone {
 pub enum StoreResult {
     /// The write or the deletion is complete.
     Done,
-    /// The bytes of the object, unchecked. The host may leave out those of an object that is too long.
-    Object(Bytes),
+    /// The bytes of the object, unchecked, and the CRC-64/NVME that the host has computed from them. The host may leave out
+    /// the bytes of an object that is too long.
+    Object(Bytes, u64),
     /// The store has no such object.
     Missing,
     /// The last parts of the folders' names.
     Folders(Vec<String>),
     /// The store is away or refuses, as one line for the broker's log.
     Failed(String),
+}
+
+impl StoreResult {
+    /// The result of a read that has returned these bytes.
+    #[must_use]
+    pub fn object(bytes: Bytes) -> StoreResult {
+        let checksum = super::layout::checksum(core::slice::from_ref(&bytes));
+        StoreResult::Object(bytes, checksum)
+    }
 }

@@ -111,7 +111,7 @@ fn an_object_makes_room_only_after_its_reader_is_done_or_gone() {
     keys.iter().for_each(|key| drop(cache.get(NOW, *key)));
     let load = |cache: &mut Cache, now| {
         let key = cache.next_load(now)?;
-        cache.loaded(now, key, StoreResult::Object(batch.clone()), Mutant::None).ok().map(|()| key)
+        cache.loaded(now, key, StoreResult::object(batch.clone()), Mutant::None).ok().map(|()| key)
     };
     assert_eq!([load(&mut cache, NOW), load(&mut cache, NOW)], [Some(keys[0]), None]);
     cache.release(keys[0]);

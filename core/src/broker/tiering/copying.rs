@@ -182,7 +182,7 @@ impl Broker {
             );
             self.tiering.health.note_stall(now, line, &mut self.notices);
         }
-        if !matches!(result, StoreResult::Object(_)) {
+        if !matches!(result, StoreResult::Object(..)) {
             self.tiering.copies.running.remove(&key.log_id);
         }
     }

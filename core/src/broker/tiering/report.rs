@@ -82,7 +82,7 @@ impl Health {
             }
             return;
         }
-        if let StoreResult::Object(bytes) = result {
+        if let StoreResult::Object(bytes, _) = result {
             self.totals.fetch_bytes += bytes.len() as u64;
         } else if let Purpose::Copy(.., StoreAction::Put(parts)) = purpose {
             self.totals.copy_bytes += parts.iter().map(|part| part.len() as u64).sum::<u64>();

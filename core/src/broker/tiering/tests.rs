@@ -62,7 +62,7 @@ impl World {
                 _ if self.is_away => result = StoreResult::Failed("away".into()),
                 StoreAction::Put(parts) => _ = self.objects.insert(name, parts.concat().into()),
                 StoreAction::Get(_) => {
-                    result = self.objects.get(&name).cloned().map_or(StoreResult::Missing, StoreResult::Object)
+                    result = self.objects.get(&name).cloned().map_or(StoreResult::Missing, StoreResult::object)
                 }
                 StoreAction::Delete if self.refuses_deletions => result = StoreResult::Failed("denied".into()),
                 StoreAction::Delete => self.objects.retain(|other, _| !other.starts_with(&folder)),
