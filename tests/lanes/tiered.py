@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Lane `tiered`: three brokers keep a topic in MinIO, a real S3 server, and kcat reads it.
+"""Lane `tiered`: three brokers keep a topic in MinIO, a real S3 server, and kcat and Kafka's Java consumer read it.
 
 - A topic of more than ten times its local limit reads back whole, by time, and with read_committed.
 - While the bucket is away, producers and readers of the tail go on, no segment goes, and a real Prometheus fires the alert.
@@ -16,8 +16,9 @@ import urllib.request
 from collections.abc import Iterator
 from pathlib import Path
 
-from brokers import ROOT, Cluster, binary, free_ports, main, say, wait_registered
+from brokers import ROOT, Cluster, LaneSkipped, binary, free_ports, main, say, wait_registered
 from containers import call, expect, wait_for
+from kafkatools import Missing, Tools
 from minio import Minio
 from unpacked import unpack
 
@@ -89,6 +90,17 @@ def reads_back_whole(cluster: Cluster) -> str:
     expect(read(cluster, f"s@{between}", "read_uncommitted") == second, "a read by time gives other records")
     say("15 MB with a local limit of 1 MiB read back whole after a kill of all brokers, also by time and with read_committed")
     return first + second
+
+
+def java_reads(cluster: Cluster, tools: Tools, records: str) -> None:
+    words = (f"--bootstrap-server {cluster.bootstrap} --topic orders --partition 0 --offset earliest --isolation-level read_committed "
+             f"--max-messages {len(records.splitlines())} --timeout-ms 120000")
+    with tools:
+        status, output, errors = tools.call("ConsoleConsumer", words.split())
+    # The tool may print its own notices among the records, which are much longer.
+    found = [line for line in output.splitlines() if line.endswith("." * 100)]
+    expect(status == "0" and found == records.splitlines(), f"Kafka's consumer gives {len(found)} other records: {errors}")
+    say("Kafka's Java consumer reads the same committed records")
 
 
 @contextlib.contextmanager
@@ -179,6 +191,10 @@ def deletes(cluster: Cluster, s3: Minio) -> None:
 
 
 def lane() -> None:
+    try:
+        tools = Tools()
+    except Missing as missing:
+        raise LaneSkipped(str(missing)) from missing
     with tempfile.TemporaryDirectory(prefix="ottla-lane-") as folder, Minio(folder) as s3:
         cluster, ports = Cluster(3, [*tiered_settings(s3), f"log.segment.bytes={MIB}", "ottla.log.level=debug"]), free_ports(4)
         for broker, port in zip(cluster.brokers, ports, strict=False):
@@ -187,6 +203,7 @@ def lane() -> None:
         with cluster:
             wait_registered(cluster.bootstrap)
             records = reads_back_whole(cluster)
+            java_reads(cluster, tools, records)
             with prometheus(folder, ports[:-1]) as alerts:
                 records += survives_an_outage(cluster, s3, alerts)
                 names_damage(cluster, s3, alerts)
