@@ -6,6 +6,7 @@ use super::task::{Role, Tasks, list_tasks};
 use super::topology::Subtopology;
 use crate::controller::ClusterState;
 use crate::coordinator::Context;
+use crate::coordinator::group::consumer::group::FIRST_EPOCH;
 use crate::coordinator::group::{Groups, admission};
 use crate::protocol::Text;
 use crate::protocol::messages::streams_group_describe::response::{
@@ -22,7 +23,8 @@ pub fn describe(groups: &Groups, context: &Context<'_>, group_id: Text) -> Descr
         return Described { error_code, error_message, group_id, ..Described::default() };
     };
     let topology = group.topology.as_ref().map(|topology| {
-        let cluster = group.is_ready().then_some(context.cluster);
+        // As in Kafka, the epoch of the first join still shows the topology as the application sent it.
+        let cluster = (group.is_ready() && group.epoch() > FIRST_EPOCH + 1).then_some(context.cluster);
         let mut all: Vec<_> = topology.subtopologies().iter().map(|one| subtopology(one, cluster)).collect();
         all.sort_by(|a, b| a.subtopology_id.cmp(&b.subtopology_id));
         Topology { epoch: topology.epoch(), subtopologies: Some(all) }
