@@ -290,3 +290,24 @@ fn a_tiered_topic_and_its_share_group_come_back_with_or_without_a_remote_store()
     let original = committed_records(&source, "orders", 0);
     assert!(committed_records(&source, "again", 0) == original && committed_records(&plain, "orders", 0) == original[..250]);
 }
+
+/// Makes two backups of `orders`, and so an object for each of its two records. Returns the id of the second backup.
+fn create_two(broker: &Broker) -> String {
+    produce(broker, "orders", "1\n");
+    create(broker);
+    produce(broker, "orders", "2\n");
+    create(broker)
+}
+
+#[test]
+fn a_backup_has_the_deleted_records_that_a_restore_has_brought_back() {
+    let (source, target) = (start("backup-undo"), start("backup-undo-target"));
+    let (place, id) = (place(&source), create_two(&source));
+    let original = committed_records(&source, "orders", 0);
+    connect(&source).delete_records("orders", 0, 1).unwrap();
+    create(&source);
+    target.print(&restore(&place, &format!("--backup {id}")));
+    target.print(&["backup", "create", "--to", &place]);
+    target.print(&restore(&place, "--topic orders --as again"));
+    assert_eq!(committed_records(&target, "again", 0), original);
+}

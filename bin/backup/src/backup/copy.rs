@@ -131,8 +131,9 @@ impl<'a> Copier<'a> {
     ) -> Result<bool> {
         let (folder, began) = (folder(topic, at.partition), Instant::now());
         let read_at = if topic.is_compacted() { locked(&self.read_at).insert(folder.clone(), began) } else { None };
-        let (end, last_crc) = self.with_log(&folder, |log| (log.end, log.last_crc));
-        let continues = extent.start < end
+        let (start, end, last_crc) = self.with_log(&folder, |log| (log.start, log.end, log.last_crc));
+        // After the restore of an older backup, the partition may begin with records that the newest backup lacks.
+        let continues = (start..end).contains(&extent.start)
             && end <= extent.end
             && if topic.is_compacted() { read_at.is_some() } else { has_batch(cluster, at, end - 1, last_crc)? };
         let from = if continues { end } else { extent.start };
