@@ -311,3 +311,12 @@ fn a_backup_has_the_deleted_records_that_a_restore_has_brought_back() {
     target.print(&restore(&place, "--topic orders --as again"));
     assert_eq!(committed_records(&target, "again", 0), original);
 }
+
+#[test]
+fn a_backup_that_excludes_a_topic_is_not_taken_for_a_whole_one() {
+    let broker = start("backup-excluded");
+    let (place, _) = (place(&broker), create_two(&broker));
+    broker.print(&["backup", "create", "--to", &place, "--exclude-topic", "orders"]);
+    assert!(broker.sentence(&restore(&place, ""), 0).contains("has only chosen topics"));
+    assert!(broker.sentence(&["backup", "create", "--to", &place], 0).contains("This run wrote 0 bytes"));
+}

@@ -59,7 +59,7 @@ impl Create {
         let manifest = Manifest {
             cluster: cluster.client.persist(|client| client.metadata(Some(&[])))?.cluster_id.unwrap_or_default().to_string(),
             time_ms,
-            is_partial: !self.selection.topic.is_empty(),
+            is_partial: !self.selection.topic.is_empty() || !self.selection.exclude_topic.is_empty(),
             is_full: false,
             topics: copier.saved(&topics),
             groups,
