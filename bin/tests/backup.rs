@@ -320,3 +320,13 @@ fn a_backup_that_excludes_a_topic_is_not_taken_for_a_whole_one() {
     assert!(broker.sentence(&restore(&place, ""), 0).contains("has only chosen topics"));
     assert!(broker.sentence(&["backup", "create", "--to", &place], 0).contains("This run wrote 0 bytes"));
 }
+
+#[test]
+fn a_backup_warns_of_one_from_the_future() {
+    let broker = start("backup-clock");
+    produce(&broker, "orders", "1\n");
+    let manifests = broker.folder.join("place/backups/manifests");
+    std::fs::rename(manifests.join(create(&broker)), manifests.join("29990101-000000-000")).unwrap();
+    let said = broker.sentence(&["backup", "create", "--to", &place(&broker)], 0);
+    assert!(said.contains("backup 29990101-000000-000 has a later time"), "{said}");
+}

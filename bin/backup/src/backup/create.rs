@@ -70,6 +70,9 @@ impl Create {
         };
         let id =
             ottla_system::datetime::format(UNIX_EPOCH + Duration::from_millis(time_ms.unsigned_abs()), "yyyyMMdd-HHmmss-SSS");
+        if let Some(later) = repository.ids()?.pop().filter(|newest| *newest > id) {
+            warn(format!("backup {later} has a later time than this one, so a restore takes it by default; check the clock"));
+        }
         repository.publish(&id, &manifest)?;
         let (groups, users, all, new) =
             (manifest.groups.len(), manifest.users.len(), size(manifest.bytes()), size(copier.written()));
