@@ -26,8 +26,29 @@ pub(crate) struct Batch {
 pub(crate) struct Fetched {
     /// The first one may begin before the offset that was asked for.
     pub batches: Vec<Batch>,
+    /// The bytes of which the batches are slices.
+    records: Bytes,
     pub log_start: i64,
     pub has_open_transaction: bool,
+}
+
+/// Joins neighbouring batches without a copy. A store would write each single batch with a system call of its own.
+#[derive(Debug, Default)]
+pub(crate) struct Slices(Vec<(Bytes, Range<usize>)>);
+
+impl Slices {
+    /// Adds `batch`, which must be a slice of `records`.
+    pub(crate) fn push(&mut self, batch: &[u8], records: Bytes) {
+        let start = batch.as_ptr().addr() - records.as_ptr().addr();
+        match self.0.last_mut() {
+            Some((last, range)) if last.as_ptr() == records.as_ptr() && range.end == start => range.end += batch.len(),
+            Some(_) | None => self.0.push((records, start..start + batch.len())),
+        }
+    }
+
+    pub(crate) fn into_parts(self) -> Vec<Bytes> {
+        self.0.into_iter().map(|(records, range)| records.slice(range)).collect()
+    }
 }
 
 /// Takes all whole batches off `bytes`.
@@ -79,39 +100,65 @@ impl Cluster {
     }
 
     /// At least one batch from an offset before the partition's end.
-    fn batches_from(&mut self, at: &TopicPartition, offset: i64, bytes: i32) -> Result<Vec<Batch>> {
-        let batches = self.fetch_one(at, offset, bytes)?.batches;
-        if batches.is_empty() { Err(passing(format_args!("offset {offset} of {at}"))) } else { Ok(batches) }
+    fn batches_from(&mut self, at: &TopicPartition, offset: i64, bytes: i32) -> Result<Fetched> {
+        let fetched = self.fetch_one(at, offset, bytes)?;
+        if fetched.batches.is_empty() { Err(passing(format_args!("offset {offset} of {at}"))) } else { Ok(fetched) }
     }
 
     /// The batch that has this offset, or else the next one.
     pub(crate) fn batch_at(&mut self, at: &TopicPartition, offset: i64) -> Result<Batch> {
-        Ok(self.batches_from(at, offset, 1)?.swap_remove(0))
+        Ok(self.batches_from(at, offset, 1)?.batches.swap_remove(0))
     }
 
     /// The batches that have these offsets. Retries, and ends after an error.
-    pub(crate) fn batches(&mut self, at: &TopicPartition, mut offsets: Range<i64>) -> impl Iterator<Item = Result<Batch>> {
-        let mut ready = VecDeque::new();
+    pub(crate) fn batches(&mut self, at: &TopicPartition, offsets: Range<i64>) -> impl Iterator<Item = Result<Batch>> {
+        self.batches_in_responses(at, offsets).map(|found| found.map(|(batch, _)| batch))
+    }
+
+    /// The same, and with each batch the records of its response, for [`Slices::push`].
+    pub(crate) fn batches_in_responses(
+        &mut self,
+        at: &TopicPartition,
+        mut offsets: Range<i64>,
+    ) -> impl Iterator<Item = Result<(Batch, Bytes)>> {
+        let (mut ready, mut records) = (VecDeque::<Batch>::new(), Bytes::new());
         std::iter::from_fn(move || {
             if ready.is_empty() && !offsets.is_empty() {
                 let from = std::mem::replace(&mut offsets.start, i64::MAX);
+                // The last response must not stay in memory beside the next one.
+                drop(std::mem::take(&mut records));
                 match self.retry(|cluster| cluster.batches_from(at, from, FETCH_BYTES_MAX)) {
-                    Ok(batches) => ready = batches.into(),
+                    Ok(fetched) => (ready, records) = (fetched.batches.into(), fetched.records),
                     Err(error) => return Some(Err(error)),
                 }
             }
             let batch = ready.pop_front()?;
             offsets.start = batch.header.offset_end().0;
-            (batch.header.base_offset.0 < offsets.end).then_some(Ok(batch))
+            (batch.header.base_offset.0 < offsets.end).then(|| Ok((batch, records.clone())))
         })
     }
 }
 
 fn read(at: &TopicPartition, offset: i64, answer: Partitions) -> Result<Fetched> {
     Failure::check(answer.error_code, None, || format!("offset {offset} of {at}"))?;
-    let batches = take_batches(&mut answer.records.unwrap_or_default().into_bytes());
+    let records = answer.records.unwrap_or_default().into_bytes();
+    let batches = take_batches(&mut records.clone());
     let mut batches = batches.map_err(|why| format!("{at}: a batch from offset {offset} on can't be copied: {why}"))?;
     batches.retain(|batch| batch.header.offset_end().0 > offset);
     let has_open_transaction = (0..answer.high_watermark).contains(&answer.last_stable_offset);
-    Ok(Fetched { batches, log_start: answer.log_start_offset, has_open_transaction })
+    Ok(Fetched { batches, records, log_start: answer.log_start_offset, has_open_transaction })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_neighbours_in_one_response_are_joined() {
+        let (first, second, mut slices) = (Bytes::from("abcdefg"), Bytes::from("ABCDEFG"), Slices::default());
+        for (records, range) in [(&first, 1..2), (&first, 2..4), (&first, 5..6), (&second, 6..7)] {
+            slices.push(&records.slice(range), records.clone());
+        }
+        assert_eq!(slices.into_parts(), ["bcd", "f", "G"].map(Bytes::from));
+    }
 }

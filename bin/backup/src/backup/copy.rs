@@ -7,7 +7,7 @@ use super::manifest::{Manifest, SavedLog, SavedObject, SavedTopic, folder};
 use super::repository::{Listing, Repository};
 use crate::cluster::Cluster;
 use crate::error::Result;
-use crate::fetch::Batch;
+use crate::fetch::{Batch, Slices};
 use crate::parallel::{locked, read_ahead};
 use crate::progress::Progress;
 use crate::topics::Topic;
@@ -42,7 +42,7 @@ pub(super) struct Copier<'a> {
 /// Batches for one object.
 struct Chunk {
     object: SegmentObject,
-    bytes: Bytes,
+    parts: Vec<Bytes>,
     last_crc: u32,
     records: i64,
 }
@@ -166,10 +166,10 @@ impl<'a> Copier<'a> {
         if offsets.is_empty() {
             return Ok(true);
         }
-        let (mut batches, mut end, mut is_whole) = (cluster.batches(at, offsets.clone()), offsets.start, true);
-        read_ahead(std::iter::from_fn(|| next_chunk(&mut batches).transpose()), |Chunk { object, bytes, last_crc, records }| {
+        let (mut batches, mut end, mut is_whole) = (cluster.batches_in_responses(at, offsets.clone()), offsets.start, true);
+        read_ahead(std::iter::from_fn(|| next_chunk(&mut batches).transpose()), |Chunk { object, parts, last_crc, records }| {
             if !self.trusted.as_ref().is_some_and(|trusted| trusted.has(folder, &object)) {
-                self.repository.store.put(&object.name(folder), vec![bytes])?;
+                self.repository.store.put(&object.name(folder), parts)?;
                 self.written.fetch_add(object.length, Ordering::Relaxed);
             }
             is_whole &= object.base_offset <= end && object.end_offset.saturating_sub(object.base_offset) == records;
@@ -187,7 +187,7 @@ impl<'a> Copier<'a> {
 
     /// Whether a second reading makes the same objects, so that no compaction has overtaken the first.
     fn reads_the_same(&self, cluster: &mut Cluster, folder: &str, at: &TopicPartition, extent: Range<i64>) -> bool {
-        let (objects, mut batches) = (self.with_log(folder, |log| log.objects.clone()), cluster.batches(at, extent));
+        let (objects, mut batches) = (self.with_log(folder, |log| log.objects.clone()), cluster.batches_in_responses(at, extent));
         objects.iter().all(|saved| matches!(next_chunk(&mut batches), Ok(Some(chunk)) if chunk.object == saved.get()))
     }
 
@@ -205,17 +205,18 @@ fn has_batch(cluster: &mut Cluster, at: &TopicPartition, last: i64, crc: u32) ->
 }
 
 /// The borders depend only on the batches, and not on the responses, so a second run makes the same objects.
-fn next_chunk(batches: &mut impl Iterator<Item = Result<Batch>>) -> Result<Option<Chunk>> {
-    let (mut taken, mut length) = (Vec::new(), 0);
+fn next_chunk(batches: &mut impl Iterator<Item = Result<(Batch, Bytes)>>) -> Result<Option<Chunk>> {
+    let (mut slices, mut length, mut records, mut first, mut last) = (Slices::default(), 0, 0, None::<i64>, None::<(i64, u32)>);
     while length < SEGMENT_OBJECT_BYTES
-        && let Some(batch) = batches.next().transpose()?
+        && let Some((Batch { header, bytes }, response)) = batches.next().transpose()?
     {
-        length += batch.bytes.len();
-        taken.push(batch);
+        slices.push(&bytes, response);
+        length += bytes.len();
+        records += i64::from(header.record_count);
+        first = first.or(Some(header.base_offset.0));
+        last = Some((header.offset_end().0, header.crc));
     }
-    let Some((first, last)) = taken.first().zip(taken.last()) else { return Ok(None) };
-    let bytes = Bytes::from(taken.iter().map(|batch| &batch.bytes[..]).collect::<Vec<_>>().concat());
-    let object = SegmentObject::of(first.header.base_offset.0, last.header.offset_end().0, std::slice::from_ref(&bytes));
-    let records = taken.iter().map(|batch| i64::from(batch.header.record_count)).sum();
-    Ok(Some(Chunk { object, bytes, last_crc: last.header.crc, records }))
+    let Some((base_offset, (end_offset, last_crc))) = first.zip(last) else { return Ok(None) };
+    let parts = slices.into_parts();
+    Ok(Some(Chunk { object: SegmentObject::of(base_offset, end_offset, &parts), parts, last_crc, records }))
 }
