@@ -8,7 +8,7 @@ use super::repository::{Listing, Repository};
 use crate::cluster::Cluster;
 use crate::error::Result;
 use crate::fetch::{Batch, Slices};
-use crate::parallel::{locked, read_ahead};
+use crate::parallel::{join, locked, read_ahead};
 use crate::progress::Progress;
 use crate::topics::Topic;
 use bytes::Bytes;
@@ -167,22 +167,34 @@ impl<'a> Copier<'a> {
             return Ok(true);
         }
         let (mut batches, mut end, mut is_whole) = (cluster.batches_in_responses(at, offsets.clone()), offsets.start, true);
-        read_ahead(std::iter::from_fn(|| next_chunk(&mut batches).transpose()), |Chunk { object, parts, last_crc, records }| {
-            if !self.trusted.as_ref().is_some_and(|trusted| trusted.has(folder, &object)) {
-                self.repository.store.put(&object.name(folder), parts)?;
-                self.written.fetch_add(object.length, Ordering::Relaxed);
-            }
-            is_whole &= object.base_offset <= end && object.end_offset.saturating_sub(object.base_offset) == records;
-            self.progress.advance(object.end_offset.abs_diff(end), object.length);
-            end = object.end_offset;
-            self.with_log(folder, |log| {
-                log.objects.push(SavedObject::new(object));
-                (log.end, log.last_crc) = (end, last_crc);
-            });
-            self.write_draft(all)
+        std::thread::scope(|scope| {
+            // A write begins while the one before it waits for the store. The log gets only durable objects, in their order.
+            let chunks = std::iter::from_fn(|| next_chunk(&mut batches).transpose());
+            let writes = chunks.map(|chunk| chunk.map(|chunk| scope.spawn(move || self.write_object(folder, chunk))));
+            read_ahead(writes, |write| {
+                let Chunk { object, last_crc, records, .. } = join(write)?;
+                is_whole &= object.base_offset <= end && object.end_offset.saturating_sub(object.base_offset) == records;
+                self.progress.advance(object.end_offset.abs_diff(end), object.length);
+                end = object.end_offset;
+                self.with_log(folder, |log| {
+                    log.objects.push(SavedObject::new(object));
+                    (log.end, log.last_crc) = (end, last_crc);
+                });
+                self.write_draft(all)
+            })
         })?;
         self.with_log(folder, |log| log.end = log.end.max(offsets.end));
         Ok(is_whole && end == offsets.end)
+    }
+
+    /// Writes a chunk unless the place has it, and returns it without its bytes.
+    fn write_object(&self, folder: &str, mut chunk: Chunk) -> Result<Chunk> {
+        let parts = std::mem::take(&mut chunk.parts);
+        if !self.trusted.as_ref().is_some_and(|trusted| trusted.has(folder, &chunk.object)) {
+            self.repository.store.put(&chunk.object.name(folder), parts)?;
+            self.written.fetch_add(chunk.object.length, Ordering::Relaxed);
+        }
+        Ok(chunk)
     }
 
     /// Whether a second reading makes the same objects, so that no compaction has overtaken the first.
