@@ -1,5 +1,7 @@
 //! Tests `ottla backup` with a folder. The lane `backup` has a bucket, three brokers, logins and kills.
 
+mod interleaved;
+
 use crate::broker::{Broker, Process, ottla};
 use ottla_client::producer::{Producer, Settings, Transactional};
 use ottla_client::{Client, Committed, Committer, Draft, EARLIEST, Flow, OutOfRange, Reader, Security, TopicPartition};
@@ -329,4 +331,30 @@ fn a_backup_warns_of_one_from_the_future() {
     std::fs::rename(manifests.join(create(&broker)), manifests.join("29990101-000000-000")).unwrap();
     let said = broker.sentence(&["backup", "create", "--to", &place(&broker)], 0);
     assert!(said.contains("backup 29990101-000000-000 has a later time"), "{said}");
+}
+
+#[test]
+fn a_full_backup_trusts_no_object_and_later_ones_build_on_it() {
+    let broker = start("backup-full");
+    // The full backup has the same object for `bills`, but one in the place of two for `orders`.
+    produce(&broker, "bills", "1\n");
+    let (place, _) = (place(&broker), create_two(&broker));
+    for object in files(broker.folder.join("place/backups/topics")) {
+        std::fs::write(&object, vec![0; std::fs::read(&object).unwrap().len()]).unwrap();
+    }
+    create(&broker);
+    assert!(matches!(offline(&place, "verify"), (false, text) if text.contains("has 3 missing or damaged")));
+    broker.print(&["backup", "create", "--to", &place, "--full"]);
+    assert!(broker.sentence(&["backup", "create", "--to", &place], 0).contains("This run wrote 0 bytes"));
+    assert!(offline(&place, "verify").1.contains("is whole: 2 objects"));
+}
+
+#[test]
+fn the_number_of_threads_has_a_limit() {
+    let folder = crate::broker::folder("backup-threads");
+    for (count, part) in [(0, "1..=64"), (64, "has no backup"), (65, "1..=64")] {
+        let (is_done, said) = offline(folder.to_str().unwrap(), &format!("verify --parallel {count}"));
+        assert!(!is_done && said.contains(part), "{said}");
+    }
+    std::fs::remove_dir(folder).unwrap();
 }

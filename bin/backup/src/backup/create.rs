@@ -102,26 +102,12 @@ impl Create {
     }
 
     fn copy_to_a_cut(&self, cluster: &mut Cluster, copier: &Copier<'_>) -> Result<(Vec<Topic>, Cut)> {
-        let mut attempts = 0;
-        loop {
-            attempts += 1;
-            let outcome = match self.catch_up(cluster, copier) {
-                // A client has deleted a topic meanwhile.
-                Err(error) if error.is(ErrorCode::UnknownTopicOrPartition) => Err(error),
-                Err(error) => return Err(error),
-                Ok(()) => self.finish(cluster, copier),
-            };
-            match outcome {
-                Err(why) if attempts < CUT_ATTEMPTS_MAX => eprintln!("The backup looks for a later moment: {why}."),
-                Err(why) => {
-                    return Err(
-                        format!("the backup found no consistent moment in {attempts} attempts; the last time, {why}").into()
-                    );
-                }
-                Ok(done) => return Ok(done),
-            }
-            std::thread::sleep(CUT_BACKOFF * attempts);
-        }
+        find_moment(CUT_BACKOFF, || match self.catch_up(cluster, copier) {
+            // A client has deleted a topic meanwhile.
+            Err(error) if error.is(ErrorCode::UnknownTopicOrPartition) => Ok(Err(error)),
+            Err(error) => Err(error),
+            Ok(()) => Ok(self.finish(cluster, copier)),
+        })
     }
 
     fn catch_up(&self, cluster: &mut Cluster, copier: &Copier<'_>) -> Result<()> {
@@ -162,5 +148,39 @@ impl Create {
             |cluster, (topic, at)| copier.copy(cluster, topics, topic, at, extents[at].clone()),
         )?;
         Ok(!whole.contains(&false))
+    }
+}
+
+/// Repeats `attempt` after an inner error. An outer error ends the search.
+fn find_moment<T>(backoff: Duration, mut attempt: impl FnMut() -> Result<Result<T>>) -> Result<T> {
+    let mut attempts = 0;
+    loop {
+        attempts += 1;
+        match attempt()? {
+            Err(why) if attempts < CUT_ATTEMPTS_MAX => eprintln!("The backup looks for a later moment: {why}."),
+            Err(why) => {
+                return Err(format!("the backup found no consistent moment in {attempts} attempts; the last time, {why}").into());
+            }
+            Ok(done) => return Ok(done),
+        }
+        std::thread::sleep(backoff * attempts);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_search_for_a_moment_ends_at_its_limit() {
+        let after = |failures: u32| {
+            let mut attempts = 0;
+            find_moment(Duration::ZERO, || {
+                attempts += 1;
+                Ok(if attempts > failures { Ok(attempts) } else { Err("it was busy".into()) })
+            })
+        };
+        assert_eq!(after(CUT_ATTEMPTS_MAX - 1).unwrap(), CUT_ATTEMPTS_MAX);
+        assert!(after(CUT_ATTEMPTS_MAX).unwrap_err().to_string().ends_with("in 12 attempts; the last time, it was busy"));
     }
 }

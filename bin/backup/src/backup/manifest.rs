@@ -88,11 +88,15 @@ impl Manifest {
     }
 
     pub(super) fn encode(&self) -> Result<Vec<Bytes>> {
+        self.encode_within(MANIFEST_BYTES_MAX)
+    }
+
+    fn encode_within(&self, bytes_max: u64) -> Result<Vec<Bytes>> {
         let body = Bytes::from(serde_json::to_vec(self).map_err(|error| error.to_string())?);
         let head = head(VERSION, &body);
-        if (head.len() + body.len()) as u64 > MANIFEST_BYTES_MAX {
+        if (head.len() + body.len()) as u64 > bytes_max {
             return Err(format!(
-                "the list of objects has more than {MANIFEST_BYTES_MAX} bytes; back up fewer topics at once with --topic"
+                "the list of objects has more than {bytes_max} bytes; back up fewer topics at once with --topic"
             )
             .into());
         }
@@ -143,6 +147,13 @@ mod tests {
         let names: Vec<String> = manifest.objects().map(|(folder, object)| object.name(&folder)).collect();
         assert_eq!(names, ["backups/topics/orders/Id/0/00000000000000000004-00000000000000000008-00000000000000ff.log"]);
         assert_eq!(crate::access::acl_row(&crate::access::acl_of(&manifest.acls[0]).unwrap()), manifest.acls[0]);
+    }
+
+    #[test]
+    fn a_manifest_above_its_limit_is_not_written() {
+        let (manifest, length) = (Manifest::decode("m", VERSION_1.into()).unwrap(), VERSION_1.len() as u64);
+        assert!(manifest.encode_within(length).is_ok());
+        assert!(manifest.encode_within(length - 1).unwrap_err().to_string().contains("back up fewer topics"));
     }
 
     #[test]

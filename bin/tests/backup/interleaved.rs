@@ -1,0 +1,125 @@
+//! Acts between two requests of `ottla backup create`. The broker advertises a relay, which holds each of them until the test has seen it.
+
+use super::{SETTINGS, committed_records, connect, offline, open_transaction, place, produce, restore, words};
+use crate::broker::{Broker, free_port};
+use ottla_client::{Committed, Committer, Target, TopicPartition};
+use ottla_core::api::backup::BackupOrder;
+use ottla_core::protocol::ApiKey;
+use std::io::{self, Read, Write};
+use std::net::{Shutdown, TcpListener, TcpStream};
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::thread;
+use std::time::Duration;
+
+/// A request. It goes on when the sender is dropped.
+type Held = (Vec<u8>, Sender<()>);
+
+fn start(name: &str) -> (Broker, Receiver<Held>) {
+    let (listener, clients, peers) = (TcpListener::bind("127.0.0.1:0").unwrap(), free_port(), free_port());
+    let properties = format!(
+        "node.id=1\nlisteners=PLAINTEXT://127.0.0.1:{clients},CONTROLLER://127.0.0.1:{peers}\n\
+         controller.quorum.voters=1@127.0.0.1:{peers}\nadvertised.listeners=PLAINTEXT://{}\n{SETTINGS}",
+        listener.local_addr().unwrap()
+    );
+    let (test, requests) = channel::<Held>();
+    thread::spawn(move || {
+        for client in listener.incoming().map_while(Result::ok) {
+            let test = test.clone();
+            thread::spawn(move || relay(&client, clients, &test));
+        }
+    });
+    (Broker::start_with(name, clients, ("broker.properties", &properties), &[]), requests)
+}
+
+fn relay(mut client: &TcpStream, port: u16, test: &Sender<Held>) -> io::Result<()> {
+    let mut broker = TcpStream::connect(("127.0.0.1", port))?;
+    client.set_nodelay(true)?;
+    broker.set_nodelay(true)?;
+    let (mut from, mut to) = (broker.try_clone()?, client.try_clone()?);
+    thread::spawn(move || io::copy(&mut from, &mut to).and_then(|_| to.shutdown(Shutdown::Both)));
+    let mut size = [0; 4];
+    while client.read_exact(&mut size).is_ok() {
+        let mut request = vec![0_u8; u32::from_be_bytes(size) as usize];
+        client.read_exact(&mut request)?;
+        // The client's id follows the API, the version, the correlation id and its own length.
+        if request[10..].starts_with(b"ottla-backup") {
+            let (hold, released) = channel();
+            let _ = test.send((request.clone(), hold));
+            let _ = released.recv();
+        }
+        broker.write_all(&[&size[..], &request[..]].concat())?;
+    }
+    broker.shutdown(Shutdown::Both)
+}
+
+/// Makes a backup, and calls `before` with each request to a leader or coordinator. Returns the command's messages.
+fn create(broker: &Broker, requests: &Receiver<Held>, mut before: impl FnMut(&[u8])) -> String {
+    let mut command = broker.command(&["backup", "create", "--to", &place(broker)]);
+    let run = thread::spawn(move || command.output().unwrap());
+    while !run.is_finished() {
+        if let Ok((request, _hold)) = requests.recv_timeout(Duration::from_millis(20)) {
+            before(&request);
+        }
+    }
+    let output = run.join().unwrap();
+    let said = String::from_utf8(output.stderr).unwrap();
+    assert!(output.status.success(), "{said}");
+    said
+}
+
+fn is(key: ApiKey, request: &[u8]) -> bool {
+    request.starts_with(&key.code().to_be_bytes())
+}
+
+#[test]
+fn a_commit_between_the_groups_and_the_ends_makes_the_backup_take_a_later_moment() {
+    let (broker, requests) = start("backup-commit");
+    broker.print(&words("topic create orders --partitions 2"));
+    let at = |topic: &str| TopicPartition::new(&topic.into(), 0);
+    let mut producer = open_transaction(&broker, "counts", "counted");
+    producer.add_offsets("counter", Committer::OUTSIDE, &[(at("orders"), Committed::at(1))].into()).unwrap();
+    let (mut open, mut has_groups) = (Some(producer), false);
+    let said = create(&broker, &requests, |request| {
+        has_groups |= is(ApiKey::ListGroups, request);
+        if let Some(mut producer) = open.take_if(|_| has_groups && is(ApiKey::ListOffsets, request)) {
+            // A second backup would end the pause in this way.
+            connect(&broker).ask(Target::Any, &BackupOrder::PauseCommits(0).request()).unwrap();
+            producer.commit().unwrap();
+        }
+    });
+    assert!(said.contains("looks for a later moment: a transaction was committed"), "{said}");
+    broker.print(&restore(&place(&broker), "--topic orders --as again"));
+    assert_eq!([0, 1].map(|partition| committed_records(&broker, "again", partition).len()), [1, 1]);
+    assert_eq!(connect(&broker).committed("counter", None).unwrap()[&at("again")].offset, 1);
+}
+
+#[test]
+fn a_topic_that_is_recreated_during_the_cut_has_only_its_new_records() {
+    let (broker, requests) = start("backup-recreated");
+    produce(&broker, "orders", "old\n");
+    let mut is_old = true;
+    create(&broker, &requests, |request| {
+        if is(ApiKey::ListGroups, request) && std::mem::take(&mut is_old) {
+            broker.print(&words("topic delete orders"));
+            produce(&broker, "orders", "new\nnewer\n");
+        }
+    });
+    broker.print(&restore(&place(&broker), "--topic orders --as again"));
+    assert_eq!(committed_records(&broker, "again", 0).into_iter().map(|it| it.2).collect::<Vec<_>>(), ["new", "newer"]);
+}
+
+#[test]
+fn a_partition_above_the_limit_of_a_fetch_comes_in_several() {
+    const FETCH_BYTES_MAX: [u8; 4] = (4_i32 << 20).to_be_bytes();
+    let (broker, requests) = start("backup-fetches");
+    broker.print(&words("topic create orders"));
+    broker.feed(&words("produce orders --batch 10"), &("x".repeat(10_000) + "\n").repeat(450));
+    let mut fetches = 0;
+    create(&broker, &requests, |request| {
+        fetches += usize::from(is(ApiKey::Fetch, request) && request.windows(4).any(|field| field == FETCH_BYTES_MAX));
+    });
+    assert!(fetches >= 2, "{fetches}");
+    assert!(offline(&place(&broker), "verify").1.contains("is whole: 2 objects"));
+    broker.print(&restore(&place(&broker), "--topic orders --as again"));
+    assert!(committed_records(&broker, "again", 0) == committed_records(&broker, "orders", 0));
+}
