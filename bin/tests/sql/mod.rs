@@ -6,6 +6,7 @@ mod dev;
 mod http2;
 mod limits;
 mod rest;
+mod restore;
 mod security;
 mod shell;
 mod statements;
