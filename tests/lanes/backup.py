@@ -2,19 +2,20 @@
 """Lane `backup`: backs three brokers up to MinIO under transactional load, destroys them, and restores.
 
 Both commands get killed on their way. Afterwards each record has its offset and bytes, a group and a Streams application go on
-exactly, a user logs in, and a schema has its id. Needs Java, Maven and micromamba.
+exactly, a user logs in, and a schema has its id. A small backup goes over HTTPS. Needs Java, Maven, openssl and micromamba.
 """
 import json
 import os
 import tempfile
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 from brokers import Cluster, binary, free_ports, main, say
 from containers import call, expect, wait_for
 from minio import Minio
 from pipeline import PATIENCE, SMALL, command, compiled, has_counts, pipeline, place, records, running, tool
-from secured import AUTHORIZER, jaas, mechanisms, protocols, write
+from secured import AUTHORIZER, Authority, jaas, mechanisms, protocols, write
 
 SCRAM = "SCRAM-SHA-512"
 BULK_RECORDS = 4000
@@ -92,7 +93,28 @@ def check_login(new: Cluster) -> None:
              "--command-config", write(f"{new.folder}/alice.properties", login), fails=fails)
 
 
+def check_https() -> None:
+    with Cluster(1) as cluster:
+        ours, other = Authority(cluster.folder), Authority(cluster.folder, "other")
+        with Minio(cluster.folder, ours) as s3, patch.dict(os.environ, s3.environment(), clear=True):
+            tool(cluster, "cluster wait")
+            tool(cluster, "topic create orders")
+            tool(cluster, "produce orders", "first\n")
+            create = f"backup create --to {s3.place('nightly')}"
+            os.environ["SSL_CERT_FILE"] = other.certificate
+            refusal = tool(cluster, create, fails=True)
+            expect("certificate" in refusal and s3.place("nightly") in refusal, f"the error does not name the certificate: {refusal}")
+            expect(s3.access_key not in refusal and s3.secret_key not in refusal, "the error shows a key")
+            expect(not s3.names(), "the command has written to a server that it does not trust")
+            os.environ["SSL_CERT_FILE"] = ours.certificate
+            tool(cluster, create)
+            tool(cluster, f"backup restore --from {s3.place('nightly')} --topic orders --as again")
+            expect(tool(cluster, "consume again --max-messages 1") == "first\n", "the record did not come back over HTTPS")
+            say(f"HTTPS works; with another authority, the command says: {refusal.strip()}")
+
+
 def lane() -> None:
+    check_https()
     program, registry, bulk = compiled(), f"127.0.0.1:{free_ports(1)[0]}", f"consume bulk --max-messages {BULK_RECORDS}"
     with tempfile.TemporaryDirectory(prefix="ottla-lane-") as folder, Minio(folder) as s3:
         variables = s3.environment()

@@ -8,6 +8,7 @@ import http.client
 import os
 import re
 import secrets
+import ssl
 import subprocess
 import time
 from pathlib import Path
@@ -15,6 +16,7 @@ from urllib.parse import quote
 
 from brokers import ROOT, LaneSkipped, free_ports
 from containers import expect, wait_for
+from secured import Authority, openssl
 
 REGION = "us-east-1"
 
@@ -32,12 +34,13 @@ def program() -> str:
 
 
 class Minio:
-    """A server as a context. Its data lies in `folder`, and survives `stop` and `start`."""
+    """A server as a context. Its data lies in `folder`, and survives `stop` and `start`. With an authority, it serves HTTPS."""
 
-    def __init__(self, folder: str) -> None:
+    def __init__(self, folder: str, authority: Authority | None = None) -> None:
+        self.authority = authority
         self.folder = Path(folder, "minio")
         self.address = f"127.0.0.1:{free_ports(1)[0]}"
-        self.endpoint = f"http://{self.address}"
+        self.endpoint = f"{'https' if authority else 'http'}://{self.address}"
         self.bucket = "ottla"
         self.access_key, self.secret_key = f"id{secrets.token_hex(8)}", secrets.token_hex(20)
         self.process: subprocess.Popen[bytes] | None = None
@@ -55,6 +58,11 @@ class Minio:
         variables = {"PATH": os.environ["PATH"], "HOME": str(self.folder), "MINIO_UPDATE": "off", "MINIO_BROWSER": "off",
                      "MINIO_ROOT_USER": self.access_key, "MINIO_ROOT_PASSWORD": self.secret_key}
         command = ["setpriv", "--pdeathsig", "KILL", program(), "server", "--quiet", "--address", self.address, str(self.folder / "data")]
+        if self.authority:
+            pem, _ = self.authority.issue("minio.pem", "minio")
+            openssl("x509", "-in", pem, "-out", str(self.folder / "public.crt"))
+            openssl("pkey", "-in", pem, "-out", str(self.folder / "private.key"))
+            command[-1:-1] = ["--certs-dir", str(self.folder)]
         with (self.folder / "log").open("a") as log:
             self.process = subprocess.Popen(command, env=variables, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         wait_for(lambda: f"MinIO:\n{(self.folder / 'log').read_text()}", self.is_ready, 180)
@@ -112,10 +120,15 @@ class Minio:
         for part in [*scope.split("/"), f"AWS4-HMAC-SHA256\n{now}\n{scope}\n{hashlib.sha256(canonical.encode()).hexdigest()}"]:
             key = hmac.digest(key, part.encode(), "sha256")
         headers["authorization"] = f"AWS4-HMAC-SHA256 Credential={self.access_key}/{scope}, SignedHeaders={signed}, Signature={key.hex()}"
-        connection = http.client.HTTPConnection(self.address, timeout=120)
+        connection = self.connect()
         try:
             connection.request(method, f"{path}?{query}", body, headers)
             answer = connection.getresponse()
             return answer.status, answer.read()
         finally:
             connection.close()
+
+    def connect(self) -> http.client.HTTPConnection:
+        if self.authority:
+            return http.client.HTTPSConnection(self.address, timeout=120, context=ssl.create_default_context(cafile=self.authority.certificate))
+        return http.client.HTTPConnection(self.address, timeout=120)
