@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
 """Measures `ottla backup` against a plain copy with the same store, and `ottla adopt` against MirrorMaker 2. It judges nothing.
 
-    backup_speed.py [--megabytes 1000 10000] [--only folder bucket adopt] [--partitions 4]
+    backup_speed.py [--megabytes 1000 10000] [--only folder bucket adopt] [--partitions 4] [--no-comparison]
 
 The plain copy moves the backup's own objects between a local folder and the store, on as many threads, and fsyncs each file. The
 source of each copy is in the page cache, if it fits. Memory is the command's peak. The times of `adopt` and MirrorMaker 2 begin with
-their first copied record, so the JVM's start does not count. The disk needs three times the size.
+their first copied record, so the JVM's start does not count. The disk needs twice the size, and three times for the bucket's plain copy.
 """
 import argparse
 import os
@@ -79,7 +79,7 @@ def plain_copies(folder: str, s3: Minio | None) -> tuple[float, float]:
     return into, out
 
 
-def back_up(cluster: Cluster, megabytes: int, s3: Minio | None) -> None:
+def back_up(cluster: Cluster, megabytes: int, s3: Minio | None, *, compares: bool) -> None:
     place, variables = (s3.place("place"), s3.environment()) if s3 else (f"{cluster.folder}/place", None)
     created = measure(command(cluster, f"backup create --to {place} --parallel {THREADS}"), variables)
     cluster.brokers[0].stop()
@@ -88,9 +88,10 @@ def back_up(cluster: Cluster, megabytes: int, s3: Minio | None) -> None:
         tool(empty, "cluster wait")
         restored = measure(command(empty, f"backup restore --from {place} --parallel {THREADS}"), variables)
         expect(copied(empty) == megabytes * RECORDS_PER_MEGABYTE, "the restore lacks records")
-    for name, (seconds, peak), plain in zip(("backup", "restore"), (created, restored), plain_copies(cluster.folder, s3), strict=True):
-        say(f"{name}, {'bucket' if s3 else 'folder'}, {megabytes} MB: {megabytes / seconds:.0f} MB/s in {peak} MiB; "
-            f"plain copy {megabytes / plain:.0f} MB/s; ratio {plain / seconds:.2f}")
+    plains = plain_copies(cluster.folder, s3) if compares else (None, None)
+    for name, (seconds, peak), plain in zip(("backup", "restore"), (created, restored), plains, strict=True):
+        comparison = f"; plain copy {megabytes / plain:.0f} MB/s; ratio {plain / seconds:.2f}" if plain else ""
+        say(f"{name}, {'bucket' if s3 else 'folder'}, {megabytes} MB: {megabytes / seconds:.0f} MB/s in {peak} MiB{comparison}")
 
 
 def copied(cluster: Cluster) -> int:
@@ -120,11 +121,12 @@ def follow(name: str, argv: Callable[[Cluster], list[str]], megabytes: int) -> f
     return seconds
 
 
-def adopt(megabytes: int, partitions: int) -> None:
+def adopt(megabytes: int, partitions: int, *, compares: bool) -> None:
     with Kafka(1) as kafka:
         fill(kafka, megabytes, partitions)
         ours = follow("adopt", lambda target: command(target, f"adopt --from {kafka.bootstrap} --parallel {THREADS}"), megabytes)
-        say(f"ratio {follow('MirrorMaker 2', lambda target: mirror_maker(kafka, target), megabytes) / ours:.2f}")
+        if compares:
+            say(f"ratio {follow('MirrorMaker 2', lambda target: mirror_maker(kafka, target), megabytes) / ours:.2f}")
 
 
 def lane() -> None:
@@ -132,18 +134,19 @@ def lane() -> None:
     parser.add_argument("--megabytes", type=int, nargs="+", default=[1000, 10_000])
     parser.add_argument("--only", nargs="+", choices=["folder", "bucket", "adopt"], default=["folder", "bucket", "adopt"])
     parser.add_argument("--partitions", type=int, default=4)
+    parser.add_argument("--no-comparison", dest="compares", action="store_false", help="leave out the plain copies and MirrorMaker 2")
     options = parser.parse_args()
     for megabytes in options.megabytes:
         if "folder" in options.only:
             with Cluster(1) as cluster:
                 fill(cluster, megabytes, options.partitions)
-                back_up(cluster, megabytes, None)
+                back_up(cluster, megabytes, None, compares=options.compares)
         if "bucket" in options.only:
             with Cluster(1) as cluster, Minio(cluster.folder) as s3:
                 fill(cluster, megabytes, options.partitions)
-                back_up(cluster, megabytes, s3)
+                back_up(cluster, megabytes, s3, compares=options.compares)
         if "adopt" in options.only:
-            adopt(megabytes, options.partitions)
+            adopt(megabytes, options.partitions, compares=options.compares)
 
 
 if __name__ == "__main__":
