@@ -10,8 +10,8 @@
 //! |---|---|
 //! | OFFSET_OUT_OF_RANGE | the log ends before the run, or inside one of its batches |
 //! | INVALID_TXN_STATE | the import can't end, because a transaction is open |
-//! | REQUEST_TIMED_OUT | try again: the request is too large, or the import has just ended |
-//! | POLICY_VIOLATION | the topic takes no import, or the partition has too many transactions |
+//! | REQUEST_TIMED_OUT | try again: the request is too large |
+//! | POLICY_VIOLATION | the topic takes no import, producers have written, or the partition has too many transactions |
 //!
 //! The reasons are in `core/decisions/2026-12-29-an-import-keeps-offsets.md`.
 

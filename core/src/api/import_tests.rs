@@ -5,11 +5,14 @@ use crate::api::backup::{BackupOrder, stored_upsertion};
 use crate::api::fetch::tests::fetch_all;
 use crate::api::produce::tests::{hello, to};
 use crate::broker::rig::Rig;
-use crate::ids::{LeaderEpoch, Offset};
+use crate::ids::{Index, LeaderEpoch, Offset};
 use crate::limits::{COMMIT_PAUSE_MS_MAX, IMPORT_OFFSET_MAX};
+use crate::log::{ImportStage, ProducerEntry, decode_producers, encode_producers};
+use crate::partition::Producers;
 use crate::protocol::messages::{alter_user_scram_credentials, create_topics, end_txn, incremental_alter_configs as alter};
 use crate::record::{
-    BatchBuilder, BatchHeader, EndMarker, ImportRun, PrivateKind, encode_private, filler, import_end, patch_offset_and_epoch,
+    BatchBuilder, BatchHeader, EndMarker, ImportBorder, ImportRun, PrivateKind, encode_private, filler, import_end,
+    patch_offset_and_epoch,
 };
 use crate::security::{ScramCredential, ScramMechanism, SecuritySettings};
 use bytes::Bytes;
@@ -118,6 +121,7 @@ fn batches_that_no_log_may_have_are_refused() {
         vec![plain(0).slice(..70)],
         vec![plain(0), plain(3)],
         vec![plain(-1)],
+        vec![ImportBorder::Begin.to_batch(Offset(0)).bytes.freeze()],
         vec![plain(IMPORT_OFFSET_MAX)],
         vec![plain(0), import_end(Offset(2))],
         vec![records(0, BatchBuilder::new().in_transaction(-1, 0, 0))],
@@ -135,7 +139,11 @@ fn batches_that_no_log_may_have_are_refused() {
 }
 
 #[test]
-fn the_end_of_an_import_keeps_its_bytes() {
+fn the_borders_of_an_import_keep_their_bytes() {
+    assert_eq!(
+        &ImportBorder::Begin.to_batch(Offset(0)).bytes[BatchHeader::SIZE..],
+        b"\x2e\0\0\0\x08\0\0\x4f\x02\x1aimport-begin\x01\0"
+    );
     assert_eq!(&import_end(Offset(0))[BatchHeader::SIZE..], b"\x2a\0\0\0\x08\0\0\x4f\x02\x16import-end\x01\0");
 }
 
@@ -204,16 +212,59 @@ fn an_import_gets_a_topic_id_only_once_and_outlasts_a_replacement_of_its_setting
 }
 
 #[test]
-fn an_ended_import_takes_batches_again_only_if_its_topic_stays_closed() {
-    let mut rig = importing(Rig::new());
-    let (early, late) = ([records(0, BatchBuilder::new())], [records(2, BatchBuilder::new().in_transaction(7, 3, 0))]);
-    for _ in 0..2 {
-        assert_eq!(import(&mut rig, &early), Ok(2));
-        assert_eq!(import(&mut rig, &[import_end(Offset(2))]).err(), None);
-        assert_eq!(import(&mut rig, &late), Err(ErrorCode::RequestTimedOut));
+fn the_leader_ends_an_import_that_its_importer_has_left_open() {
+    for (has_ended_before, is_idle) in [(true, false), (false, false), (true, true)] {
+        let mut rig = importing(Rig::new());
+        assert_eq!(import(&mut rig, &[records(0, BatchBuilder::new())]), Ok(2));
+        if has_ended_before {
+            assert_eq!(import(&mut rig, &[import_end(Offset(2))]), Ok(2));
+        }
+        assert_eq!(import(&mut rig, &[records(2, BatchBuilder::new().in_transaction(7, 3, 0))]), Ok(4));
+        let mut rig = rig.restart();
+        assert_eq!(set_import(&mut rig, None), 0);
+        if is_idle {
+            rig.advance(60_000);
+            assert!(rig.view().partitions.iter().any(|it| it.producers().import_stage() == ImportStage::Ended(Offset(5))));
+        }
+        for _ in 0..2 {
+            assert_eq!(produce(&mut rig, records(0, BatchBuilder::new().producer(7, 3, 0))), Ok(5), "the marker has offset 4");
+        }
+        assert!(rig.view().partitions.iter().all(|it| it.producers().unstable_from().is_none()));
     }
-    rig.advance(10_000);
-    assert_eq!(import(&mut rig, &late), Ok(4));
+}
+
+#[test]
+fn a_leader_with_old_settings_imports_nothing_after_a_producers_batch() {
+    let mut rig = importing(Rig::new());
+    assert_eq!(import(&mut rig, &[records(0, BatchBuilder::new())]), Ok(2));
+    assert_eq!(set_import(&mut rig, None), 0);
+    assert_eq!(produce(&mut rig, records(0, BatchBuilder::new().producer(7, 3, 0))), Ok(2));
+    let mut rig = rig.restart();
+    rig.broker.miss_the_opening_of_topics();
+    for late in [records(2, BatchBuilder::new()), records(4, BatchBuilder::new()), import_end(Offset(4))] {
+        assert_eq!(import(&mut rig, &[late]), Err(ErrorCode::PolicyViolation));
+    }
+}
+
+#[test]
+fn the_stage_of_an_import_follows_truncations_and_snapshots() {
+    let rules = Rig::new().view().partitions.producer_rules();
+    let (mut producers, mut before) = (Producers::new(rules), ImportStage::Never);
+    let (begin, end) = ((ImportBorder::Begin, ImportStage::Running), (ImportBorder::End, ImportStage::Ended(Offset(9))));
+    for (index, (border, stage)) in (1..).map(Index).zip([begin, end, begin]) {
+        let entry = ProducerEntry::read(index, &border.to_batch(Offset(9)).bytes).unwrap();
+        producers.append(entry);
+        producers.truncate(index);
+        assert_eq!(producers.import_stage(), before);
+        producers.append(entry);
+        producers.truncate(Index(index.0 + 1));
+        assert_eq!((producers.import_stage(), producers.newest().count()), (stage, 0));
+        producers.commit(index);
+        assert!(!producers.committed().is_empty());
+        producers = Producers::recovered(decode_producers(encode_producers(producers.committed()), rules).unwrap());
+        assert_eq!(producers.import_stage(), stage);
+        before = stage;
+    }
 }
 
 #[test]

@@ -61,6 +61,9 @@ impl Broker {
             }
             return;
         };
+        if partition.has_abandoned_import() {
+            return self.propose_after_import(now, log_id, taken, out);
+        }
         let raft = self.local.replicas.group(log_id).expect("it has a next place");
         let term = raft.term();
         if self.config.mutant.is(Mutant::ConditionAtHighWatermark) {
@@ -110,6 +113,17 @@ impl Broker {
             }
         }
         self.await_repeated(now, log_id, repeated, out);
+    }
+
+    /// Ends the log's import first, so that no imported producer decides about these batches.
+    #[cold]
+    fn propose_after_import(&mut self, now: Now, log_id: LogId, taken: Vec<PendingBatch>, out: &mut Outputs) {
+        if self.end_abandoned_import(log_id).is_ok() {
+            return self.propose(now, log_id, taken, out);
+        }
+        for pending in taken {
+            self.told(now, pending.asker, Told::Append(log_id, AppendEnd::Lost(ErrorCode::NotLeaderOrFollower)), out);
+        }
     }
 
     /// The proposal of judged batches was refused: they are in no log.

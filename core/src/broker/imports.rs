@@ -1,6 +1,8 @@
 //! Appends the batches of imports (see `api/import.rs`), and obeys the orders of `ottla backup` (see `api/backup.rs`).
 //!
 //! Invariant: while a topic is imported, only an importer's batches take its offsets, and each takes the offset that it came with.
+//! Imported batches lie between a begin and an end in the log, and the cluster's own batches after the last end. The log itself
+//! decides that, because a leader may hear late that the topic is open.
 
 use super::Broker;
 use super::parking::Parked;
@@ -11,21 +13,17 @@ use crate::api::backup::BackupOrder;
 use crate::api::describe_configs::BROKER;
 use crate::api::import::{self, AdmittedRun, ImportRequest};
 use crate::config::IMPORT_SETTING;
-use crate::ids::{Index, LogId, Offset};
-use crate::log::ProducerEntry;
+use crate::ids::{Index, LeaderEpoch, LogId, Offset};
+use crate::log::{ImportStage, ProducerEntry};
 use crate::mutant::Mutant;
 use crate::output::Outputs;
 use crate::partition::{Acks, AppendEnd, Appended, Asker, CONDITION_FAILED, Traffic};
 use crate::protocol::ErrorCode;
 use crate::protocol::messages::describe_configs::{DescribeConfigsResponse, response::Results};
 use crate::raft::Proposal;
-use crate::record::CheckedBatch;
+use crate::record::{CheckedBatch, EndMarker, ImportBorder};
 use crate::time::Now;
 use bytes::Bytes;
-
-/// Milliseconds for which a leader takes no batch after the end of an import, so that the topic opens without imported producers.
-/// The refusal can't last: if the source has grown meanwhile, the topic stays closed, and the import must go on.
-const END_HOLD_MS: u64 = 10_000;
 
 impl Broker {
     /// Tells a replica whether its topic is being imported.
@@ -33,6 +31,15 @@ impl Broker {
         let is_importing = self.cluster().place_of(log_id).is_some_and(|(topic, ..)| topic.configs.contains_key(IMPORT_SETTING));
         if let Some(partition) = self.local.partitions.get_mut(log_id) {
             partition.is_importing = is_importing;
+        }
+    }
+
+    /// Gives the replicas the state of a broker that has not heard yet that their topics are open.
+    #[cfg(test)]
+    pub(crate) fn miss_the_opening_of_topics(&mut self) {
+        let logs: Vec<LogId> = self.local.partitions.iter().map(|it| it.log_id).collect();
+        for log_id in logs {
+            self.local.partitions.get_mut(log_id).expect("it is listed").is_importing = true;
         }
     }
 
@@ -48,25 +55,27 @@ impl Broker {
         for AdmittedRun { log_id, part, batches } in admitted {
             let asker = Asker::Request { number, part };
             let end = batches.last().map_or(Offset::NONE, |last| last.header.offset_end());
-            let proposed = self.propose_imported(now, log_id, batches);
+            let proposed = self.propose_imported(log_id, batches);
             // A run that the log had already waits too, because it may not be committed yet.
             self.answer_after_commit(now, log_id, asker, proposed.map(|()| end), out);
         }
     }
 
     /// Proposes all batches that the log lacks, or none.
-    fn propose_imported(&mut self, now: Now, log_id: LogId, mut batches: Vec<CheckedBatch>) -> Result<(), ErrorCode> {
+    fn propose_imported(&mut self, log_id: LogId, mut batches: Vec<CheckedBatch>) -> Result<(), ErrorCode> {
         let place = self.local.replicas.next_place(log_id).map_err(|_| ErrorCode::NotLeaderOrFollower)?;
+        let stage = self.local.partitions.producers(log_id).ok_or(ErrorCode::NotLeaderOrFollower)?.import_stage();
+        if matches!(stage, ImportStage::Ended(end) if end < place.base_offset) {
+            return Err(ErrorCode::PolicyViolation);
+        }
         if !self.config.mutant.is(Mutant::ImportRepeated) {
             batches.retain(|batch| batch.header.is_private() || batch.header.offset_end() > place.base_offset);
             if batches.first().is_some_and(|first| first.header.base_offset != place.base_offset) {
                 return Err(CONDITION_FAILED);
             }
         }
-        let is_end = batches.iter().any(|batch| batch.header.is_private());
-        let is_held = self.local.partitions.get(log_id).is_some_and(|partition| now.monotonic < partition.import_resumes_at);
-        if is_held && !is_end && !batches.is_empty() {
-            return Err(ErrorCode::RequestTimedOut);
+        if stage != ImportStage::Running && batches.first().is_some_and(|first| !first.header.is_private()) {
+            batches.insert(0, ImportBorder::Begin.to_batch(place.base_offset));
         }
         if self.config.mutant.is(Mutant::ImportedProducersKept) {
             batches.retain(|batch| !batch.header.is_private());
@@ -85,10 +94,33 @@ impl Broker {
             noted.and_then(|()| self.local.replicas.propose(log_id, proposals).map_err(|_| ErrorCode::NotLeaderOrFollower));
         proposed.inspect_err(|_| self.forget_unproposed(log_id))?;
         self.local.partitions.count(log_id, traffic);
-        if is_end && let Some(partition) = self.local.partitions.get_mut(log_id) {
-            partition.import_resumes_at = now.monotonic.plus_ms(END_HOLD_MS);
-        }
         Ok(())
+    }
+
+    /// Ends the imports of open topics that get no records. An imported transaction would hold up their consumers and retention.
+    pub(super) fn end_abandoned_imports(&mut self) {
+        let abandoned: Vec<LogId> =
+            self.local.partitions.iter().filter(|it| it.has_abandoned_import()).map(|it| it.log_id).collect();
+        for log_id in abandoned {
+            // Only the leader succeeds.
+            let _ = self.end_abandoned_import(log_id);
+        }
+    }
+
+    /// Aborts the imported transactions that are open, since no coordinator knows them, and ends the import.
+    pub(super) fn end_abandoned_import(&mut self, log_id: LogId) -> Result<(), ErrorCode> {
+        let mut end = self.local.replicas.next_place(log_id).map_err(|_| ErrorCode::NotLeaderOrFollower)?.base_offset;
+        let producers = self.local.partitions.producers(log_id).ok_or(ErrorCode::NotLeaderOrFollower)?;
+        let mut batches = Vec::new();
+        for (producer_id, status, last) in producers.newest().filter(|(_, status, _)| status.open_from.is_some()) {
+            let marker = EndMarker { producer_id, producer_epoch: status.epoch, coordinator_epoch: 0, is_commit: false };
+            let mut batch = marker.to_batch(last.map_or(-1, |last| last.timestamp_ms));
+            batch.patch(end, LeaderEpoch::NONE);
+            end = batch.header.offset_end();
+            batches.push(batch);
+        }
+        batches.push(ImportBorder::End.to_batch(end));
+        self.propose_imported(log_id, batches)
     }
 
     /// Answers for a marker in a log that is being imported, where it would take an offset. The partition has refused the

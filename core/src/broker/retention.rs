@@ -38,6 +38,7 @@ impl Broker {
             return;
         }
         self.retention_at = now.monotonic.plus_ms(interval_ms(&self.settings));
+        self.end_abandoned_imports();
         let (mut starts, mut tiered) = (Vec::new(), Vec::new());
         for partition in self.local.partitions.iter() {
             let Some(raft) = self.local.replicas.group(partition.log_id).filter(|raft| raft.is_serving()) else { continue };

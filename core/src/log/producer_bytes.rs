@@ -14,7 +14,8 @@
 //! aborted:   producer i64, first offset i64, offset of the marker i64, last stable offset i64
 //! ```
 //!
-//! From level 5 on, sections may follow: a tag (u8), a length (u32), and so many bytes. `remote_log` has the section `R`.
+//! From level 5 on, sections may follow: a tag (u8), a length (u32), and so many bytes. `remote_log` has the section `R`, and
+//! `import_stage` has `I`.
 //!
 //! Earlier releases drop a state without producers, and with it the aborted transactions. So if only those are left, the list of
 //! producers has a placeholder without batches or a marker. The decoder leaves it out.
@@ -22,6 +23,7 @@
 //! Version 1 of the encoded producer state had no transactions and no length fields. The producers directly followed the log's
 //! greatest timestamp. Each had its id, its epoch, the time of its last entry, the number of its batches, and the batches.
 
+use super::import_stage::{self, ImportStage};
 use super::producer_table::{AbortedTransaction, ProducerRules, ProducerTable};
 use super::producer_window::{ProducedBatch, ProducerStatus, ProducerWindow, TransactionEnd};
 use super::remote_log::{self, RemoteLog};
@@ -58,13 +60,20 @@ pub(crate) fn encode_producers(table: &ProducerTable) -> Bytes {
         }
     });
     if let Some(section) = table.remote.as_deref().map(RemoteLog::encode) {
-        out.put_u8(remote_log::TAG);
-        out.put_u32_le(u32::try_from(section.len()).expect("the number of segments is bounded"));
-        out.put_slice(&section);
+        put_section(&mut out, remote_log::TAG, &section);
+    }
+    if let Some(section) = table.import_stage.encode() {
+        put_section(&mut out, import_stage::TAG, &section);
     }
     let crc = crc32c(&out[HEADER_BYTES..]);
     out[4..8].copy_from_slice(&crc.to_le_bytes());
     out.freeze()
+}
+
+fn put_section(out: &mut BytesMut, tag: u8, section: &[u8]) {
+    out.put_u8(tag);
+    out.put_u32_le(u32::try_from(section.len()).expect("each section is bounded"));
+    out.put_slice(section);
 }
 
 fn put_list<T>(out: &mut BytesMut, items: impl Iterator<Item = T>, put: impl Fn(&mut BytesMut, T)) {
@@ -147,6 +156,8 @@ pub(crate) fn decode_producers(mut bytes: Bytes, rules: ProducerRules) -> Option
     while let Some((tag, section)) = input.try_get_u8().ok().zip(take_part(input, |input| input.try_get_u32_le().ok())) {
         if tag == remote_log::TAG {
             table.remote = Some(Box::new(RemoteLog::decode(&section)?));
+        } else if tag == import_stage::TAG {
+            table.import_stage = ImportStage::decode(&section)?;
         }
     }
     Some(table)

@@ -6,7 +6,11 @@
 
 use super::producer_window::ProducedBatch;
 use crate::ids::Index;
-use crate::record::{BatchHeader, EndMarker, is_import_end};
+use crate::record::{BatchHeader, EndMarker, ImportBorder};
+
+/// The borders of an import have no producer. Their entries have these ids.
+const IMPORT_END_ID: i64 = -1;
+const IMPORT_BEGIN_ID: i64 = -2;
 
 /// An entry with a producer id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -41,9 +45,16 @@ impl ProducerEntry {
     /// From a batch and its header, whose offset is final. `None` if the batch changes no producer.
     #[must_use]
     pub fn of(index: Index, header: &BatchHeader, batch: &[u8]) -> Option<ProducerEntry> {
-        if header.producer_id < 0 && !(header.is_private() && is_import_end(batch)) {
+        let producer_id = if header.producer_id >= 0 {
+            header.producer_id
+        } else if header.is_private() {
+            match ImportBorder::of(batch)? {
+                ImportBorder::Begin => IMPORT_BEGIN_ID,
+                ImportBorder::End => IMPORT_END_ID,
+            }
+        } else {
             return None;
-        }
+        };
         let kind = if header.is_control() && !header.is_private() {
             let EndMarker { coordinator_epoch, is_commit, .. } = EndMarker::parse(batch)?;
             EntryKind::End { coordinator_epoch, is_commit }
@@ -53,12 +64,12 @@ impl ProducerEntry {
             EntryKind::Plain
         };
         let batch = ProducedBatch::of(index, header);
-        Some(ProducerEntry { producer_id: header.producer_id, epoch: header.producer_epoch, batch, kind })
+        Some(ProducerEntry { producer_id, epoch: header.producer_epoch, batch, kind })
     }
 
     /// Whether it is the end of an import, which has no producer. The partition forgets all its producers there.
     pub(crate) fn is_import_end(&self) -> bool {
-        self.producer_id < 0
+        self.producer_id == IMPORT_END_ID
     }
 
     /// From a batch in the log.

@@ -22,6 +22,7 @@
 //! Invariants: the time of a producer's last activity (`heard_ms`) is at most the greatest timestamp in the log (`time_ms`). The
 //! set `open` has exactly the producers with an open transaction. Aborted transactions are in the order of their markers.
 
+use super::import_stage::ImportStage;
 use super::producer_entry::{EntryKind, ProducerEntry};
 use super::producer_window::{ProducerStatus, ProducerWindow};
 use super::remote_log::{RemoteCommand, RemoteLog};
@@ -66,6 +67,7 @@ pub struct ProducerTable {
     rules: ProducerRules,
     /// It must outlive the entries that it comes from, as the producers do.
     pub(super) remote: Option<Box<RemoteLog>>,
+    pub(crate) import_stage: ImportStage,
 }
 
 /// Producers expire in steps of this part of `producers_max`.
@@ -86,7 +88,7 @@ impl ProducerTable {
         rules: ProducerRules,
     ) -> ProducerTable {
         let open = producers.iter().filter_map(|(id, window)| Some((window.status().open_from?, *id))).collect();
-        ProducerTable { producers, open, aborted, time_ms, rules, remote: None }
+        ProducerTable { producers, open, aborted, time_ms, rules, remote: None, import_stage: ImportStage::Never }
     }
 
     /// The log's time, in milliseconds.
@@ -115,11 +117,13 @@ impl ProducerTable {
         self.remote.get_or_insert_with(|| Box::new(RemoteLog::EMPTY.clone())).apply(index, command);
     }
 
-    /// Whether there are no producers, no aborted transactions, which outlive their producers, and no list of remote segments.
+    /// Whether there are no producers, no aborted transactions, which outlive their producers, no import and no list of remote
+    /// segments.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.producers.is_empty()
             && self.aborted.is_empty()
+            && self.import_stage == ImportStage::Never
             && (self.remote.is_none() || self.rules.mutant.is(Mutant::RemoteListNeedsProducers))
     }
 
@@ -152,8 +156,11 @@ impl ProducerTable {
 
     /// Applies the next entry with a producer id, in the order of the log.
     pub fn apply(&mut self, entry: &ProducerEntry) {
-        if entry.is_import_end() {
-            (self.producers, self.open, self.time_ms) = (SortedMap::new(), SortedMap::new(), 0);
+        if let Some(stage) = ImportStage::after(entry) {
+            self.import_stage = stage;
+            if entry.is_import_end() {
+                (self.producers, self.open, self.time_ms) = (SortedMap::new(), SortedMap::new(), 0);
+            }
             return;
         }
         let producer = entry.producer_id;

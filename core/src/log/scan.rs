@@ -479,7 +479,7 @@ impl LogScan {
         }
         self.has_fillers |= batch.is_filler;
         let index = Index(self.log.last_index().0 + 1);
-        if batch.is_private && !crate::record::is_import_end(bytes) {
+        if batch.is_private && crate::record::ImportBorder::of(bytes).is_none() {
             match private_payload(bytes) {
                 None => return Err("it is a private control batch of an unknown kind"),
                 Some((PrivateKind::Command, _)) if self.is_in_snapshot(index) => {}

@@ -12,7 +12,7 @@ use super::{AckQueue, Asker, Producers, Round, Traffic};
 use crate::config::{CompressionType, TimestampType, TopicSettings};
 use crate::ids::{LogId, Offset, Term, TopicId, TopicPartition};
 use crate::limits::ROUND_PROPOSE_BYTES_MAX;
-use crate::log::{Members, ProducerRules, ProducerTable, majority};
+use crate::log::{ImportStage, Members, ProducerRules, ProducerTable, majority};
 use crate::mutant::Mutant;
 use crate::protocol::{ErrorCode, Text};
 use crate::raft::{Proposed, RaftGroup};
@@ -20,7 +20,6 @@ use crate::record::{CheckedBatch, Codec, TimestampKind, TopicRules};
 use crate::remote::Tier;
 use crate::share::share_partition::SharePartition;
 use crate::sorted::{SortedMap, SortedSet};
-use crate::time::Instant;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -62,8 +61,6 @@ pub struct Partition {
     /// Of an internal topic: its last number of replicas, if that follows the size of the cluster (`broker/growth.rs`).
     pub(crate) growing_from: Option<u8>,
     pub(crate) is_importing: bool,
-    /// After the end of an import, its leader takes no further batches before this time.
-    pub(crate) import_resumes_at: Instant,
     /// Appended batches whose askers wait.
     pub acks: AckQueue,
     /// Parked requests that wait for the next commit, mostly fetches.
@@ -98,7 +95,6 @@ impl Partition {
             factor,
             growing_from: None,
             is_importing: false,
-            import_resumes_at: Instant(0),
             acks: AckQueue::default(),
             fetchers: SortedSet::new(),
             shares: SortedMap::new(),
@@ -131,6 +127,11 @@ impl Partition {
     #[must_use]
     pub fn is_importing(&self) -> bool {
         self.is_importing
+    }
+
+    /// Whether its topic is open, but its log's import has no end. The leader must write one before any other batch.
+    pub(crate) fn has_abandoned_import(&self) -> bool {
+        self.producers.import_stage() == ImportStage::Running && !self.is_importing
     }
 
     /// Those settings that decide about a batch.

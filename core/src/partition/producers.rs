@@ -49,7 +49,8 @@ use super::producer_expiry::IdleTimes;
 use crate::ids::{Index, Offset};
 use crate::limits::BATCHES_PER_PRODUCER;
 use crate::log::{
-    EntryKind, ProducedBatch, ProducerEntry, ProducerRules, ProducerStatus, ProducerTable, RemoteCommand, sequence_plus,
+    EntryKind, ImportStage, ProducedBatch, ProducerEntry, ProducerRules, ProducerStatus, ProducerTable, RemoteCommand,
+    sequence_plus,
 };
 use crate::mutant::Mutant;
 use crate::protocol::ErrorCode;
@@ -121,6 +122,7 @@ pub struct Producers {
     opening: usize,
     /// Number of the first delta after the end of an import, or 0. Earlier entries say nothing about a producer.
     after_import: u64,
+    import_stage: ImportStage,
     idle: IdleTimes,
 }
 
@@ -136,6 +138,7 @@ impl Producers {
     pub fn recovered(committed: ProducerTable) -> Producers {
         Producers {
             idle: IdleTimes::new(&committed),
+            import_stage: committed.import_stage,
             committed,
             commit: Index(0),
             deltas: VecDeque::new(),
@@ -150,6 +153,11 @@ impl Producers {
     #[must_use]
     pub fn committed(&self) -> &ProducerTable {
         &self.committed
+    }
+
+    /// How far the log's import has come, committed or not.
+    pub(crate) fn import_stage(&self) -> ImportStage {
+        self.import_stage
     }
 
     /// A producer's epoch and transaction, committed or not.
@@ -226,7 +234,7 @@ impl Producers {
     /// All producers by id, ascending, with their newest batch of the present epoch, committed or not.
     pub fn newest(&self) -> impl Iterator<Item = (i64, ProducerStatus, Option<ProducedBatch>)> {
         let committed = self.committed.iter().map(|(id, _)| id);
-        let ids: SortedSet<i64> = committed.chain(self.newest.keys().copied()).collect();
+        let ids: SortedSet<i64> = committed.chain(self.newest.keys().copied().filter(|id| *id >= 0)).collect();
         ids.into_iter().filter_map(|id| {
             let status = self.status(id)?;
             let newest = self.newest_first(id).next().filter(|(epoch, _)| *epoch == status.epoch);
@@ -274,8 +282,11 @@ impl Producers {
         let delta = Delta { entry, after: before.after(&entry), before: self.newest.insert(entry.producer_id, number) };
         self.opening += usize::from(delta.opens_transaction());
         self.deltas.push_back(delta);
-        if entry.is_import_end() {
-            self.after_import = number + 1;
+        if let Some(stage) = ImportStage::after(&entry) {
+            self.import_stage = stage;
+            if entry.is_import_end() {
+                self.after_import = number + 1;
+            }
         }
     }
 
@@ -334,6 +345,8 @@ impl Producers {
                 None => self.newest.remove(&delta.entry.producer_id),
             };
         }
+        let uncommitted = self.deltas.iter().rev().find_map(|delta| ImportStage::after(&delta.entry));
+        self.import_stage = uncommitted.unwrap_or(self.committed.import_stage);
     }
 
     /// Consumers get no aborted records from before `start` any more.

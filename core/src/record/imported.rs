@@ -1,11 +1,12 @@
 //! The batches of an import: how an importer lines them up ([`ImportRun`]), and which of them a broker takes.
 //!
 //! An imported batch keeps all its bytes but the leader epoch. It may be a marker, or may have lost records in a compaction. A log
-//! has no gaps, so the importer adds a *gap batch* for the offsets that the source no longer has. The last entry of an import is a
-//! private command without an offset, at which each replica forgets the imported producers.
+//! has no gaps, so the importer adds a *gap batch* for the offsets that the source no longer has. Two private commands without an
+//! offset enclose the imported batches ([`ImportBorder`]).
 //!
 //! ```text
 //! gap batch    | header: no producer, no timestamp, record count 0, up to 2^31 - 1 offsets |
+//! import begin | private batch of the kind command | payload: "import-begin" | version: u8 = 1 |
 //! import end   | private batch of the kind command | payload: "import-end" | version: u8 = 1 |
 //! ```
 
@@ -18,20 +19,46 @@ use crate::limits::{DECOMPRESSED_BYTES_MAX, IMPORT_BATCHES_MAX, IMPORT_OFFSET_MA
 use bytes::{Bytes, BytesMut};
 use std::collections::VecDeque;
 
-const IMPORT_END: &[u8] = b"import-end\x01";
+/// An entry between imported batches and others.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum ImportBorder {
+    /// The leader writes it before the first imported batch, and before one that follows an end.
+    Begin,
+    /// Each replica forgets the imported producers here.
+    End,
+}
+
+impl ImportBorder {
+    /// The border that a batch is, if any.
+    #[cold]
+    pub(crate) fn of(batch: &[u8]) -> Option<ImportBorder> {
+        // The count of the record's headers follows the payload.
+        let (_, rest) = batch.split_last()?;
+        let border = [ImportBorder::Begin, ImportBorder::End].into_iter().find(|border| rest.ends_with(border.payload()))?;
+        let (kind, payload) = decode_private(batch).ok()?;
+        (kind == PrivateKind::Command && batch[payload] == *border.payload()).then_some(border)
+    }
+
+    /// The entry for a log with this end.
+    pub(crate) fn to_batch(self, log_end: Offset) -> CheckedBatch {
+        let bytes = encode_private(PrivateKind::Command, self.payload(), log_end, LeaderEpoch::NONE);
+        let header = BatchHeader::parse(&bytes).expect("it was just built");
+        let facts = RecordFacts { timestamp_highest: -1, timestamp_lowest: None, null_key_first: None, decompressed_bytes: 0 };
+        CheckedBatch::new(header, BytesMut::from(&bytes[..]), facts)
+    }
+
+    fn payload(self) -> &'static [u8] {
+        match self {
+            ImportBorder::Begin => b"import-begin\x01",
+            ImportBorder::End => b"import-end\x01",
+        }
+    }
+}
 
 /// The entry that ends the import of a log with this end.
 #[must_use]
 pub fn import_end(log_end: Offset) -> Bytes {
-    encode_private(PrivateKind::Command, IMPORT_END, log_end, LeaderEpoch::NONE)
-}
-
-/// Whether this batch is such an entry.
-#[must_use]
-pub fn is_import_end(batch: &[u8]) -> bool {
-    // The count of the record's headers follows the payload.
-    batch.split_last().is_some_and(|(_, rest)| rest.ends_with(IMPORT_END))
-        && decode_private(batch).is_ok_and(|(kind, payload)| kind == PrivateKind::Command && batch[payload] == *IMPORT_END)
+    ImportBorder::End.to_batch(log_end).bytes.freeze()
 }
 
 /// Batches without gaps between them, on their way into a partition.
@@ -131,7 +158,7 @@ pub(crate) fn check_imported(bytes: &mut BytesMut) -> Result<CheckedBatch, Batch
 fn check_kind(header: &BatchHeader, codec: Codec, batch: &[u8]) -> Result<(), BatchFault> {
     let has_producer = header.producer_id >= 0 && header.producer_epoch >= 0;
     let (is_legal, fault) = if header.is_private() {
-        (is_import_end(batch), BatchFault::Control)
+        (import_end(header.base_offset) == batch, BatchFault::Control)
     } else if header.record_count <= 0 || header.record_count - 1 > header.last_offset_delta {
         (emptied(header) == batch, BatchFault::Count)
     } else if header.is_control() {

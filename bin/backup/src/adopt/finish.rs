@@ -135,7 +135,7 @@ impl Finish {
         let ends = || target().retry(|target| target.offsets(&partitions, LATEST));
         let before = ends()?;
         std::thread::sleep(Duration::from_millis(self.quiet_ms.into()));
-        // A batch after the end of an import would leave its producer, and perhaps its open transaction, in the partition.
+        // A batch after the end of an import begins it again, and the leader would cut that import off at any offset.
         let growing = "the copies still grow; stop `ottla adopt` first";
         if ends()? != before {
             return Err(growing.into());

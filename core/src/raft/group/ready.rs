@@ -244,7 +244,7 @@ impl RaftGroup {
                 if entry.data.is_empty() { encode_private(PrivateKind::Noop, log.log_end(), term, &[]) } else { entry.data };
             let batch = log.append(data.clone(), &mut writes);
             assert_eq!(batch.term, term, "an entry's term is in its batch: {} {index}", self.id);
-            if batch.is_private && !crate::record::is_import_end(&data) {
+            if batch.is_private && crate::record::ImportBorder::of(&data).is_none() {
                 match private_payload(&data) {
                     Some((PrivateKind::Command, payload)) => self.commands.push_back((index, payload)),
                     Some((PrivateKind::LogStart, payload)) => self.start_appended(index, &payload, round),
