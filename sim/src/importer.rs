@@ -1,8 +1,9 @@
 //! Plays `ottla backup restore`: imports a small log into a topic of its own, and checks the copy.
 //!
 //! The importer copies the batches of its [`Source`] in steps, and often repeats some. In between, it writes as an ordinary producer,
-//! which must fail. When all is copied, it ends the import and opens the topic. Then it writes with the id, epoch and sequence of an
-//! imported batch, which must be taken as new. After the faults end, it reads the whole partition. A failed check has the name `import`.
+//! which must fail, and ends the import too early, as a `finish` that gives up. When all is copied, it opens the topic, in half of the
+//! runs without a last end. Then it writes with the id, epoch and sequence of an imported batch, which must be taken as new. No leader
+//! may take an import after that. After the faults end, it reads the whole partition. A failed check has the name `import`.
 
 mod source;
 
@@ -40,9 +41,13 @@ enum Stage {
     Copy,
     /// An ordinary Produce request between two of [`Stage::Copy`].
     Intrude,
+    /// An end after which the copy goes on.
+    EndEarly,
     End,
     Open,
     Produce,
+    /// An end after the producer's batch.
+    EndLate,
     Read(i64),
 }
 
@@ -120,7 +125,10 @@ impl Importer {
                 }
                 self.produce(run, IMPORT_CLIENT_ID)
             }
-            Stage::End => self.produce(vec![import_end(Offset(self.source.end()))], IMPORT_CLIENT_ID),
+            Stage::EndEarly | Stage::End => {
+                self.produce(vec![import_end(self.source.end_of_first(self.copied))], IMPORT_CLIENT_ID)
+            }
+            Stage::EndLate => self.produce(vec![import_end(Offset(self.source.end() + 1))], IMPORT_CLIENT_ID),
             Stage::Intrude | Stage::Produce => self.produce(vec![source::first_of_a_producer()], "producer"),
             Stage::Open => {
                 let configs = vec![alter::request::Configs { name: IMPORT_SETTING.into(), config_operation: 1, value: None }];
@@ -153,7 +161,7 @@ impl Importer {
                 let partition = answer.responses.into_iter().flat_map(|topic| topic.partitions).next().unwrap_or_default();
                 Some(self.source.compare(offset, partition)?).filter(|end| *end > offset).map(Stage::Read)
             }
-            Stage::Copy | Stage::Intrude | Stage::End | Stage::Produce => {
+            Stage::Copy | Stage::Intrude | Stage::EndEarly | Stage::End | Stage::Produce | Stage::EndLate => {
                 match wire::produce_answers(frame, PRODUCE_VERSION)?.pop() {
                     Some(answer) => self.produced(shared, ErrorCode::from_code(answer.error), answer.base_offset)?,
                     None => None,
@@ -174,18 +182,22 @@ impl Importer {
                 shared.counters.import_runs += 1;
                 self.copied = self.source.count_before(offset);
                 let more = if self.agenda.dice.chance(1, 4) { Stage::Intrude } else { Stage::Copy };
-                if self.copied == self.source.len() { Stage::End } else { more }
+                let last = if self.source.end() % 2 == 0 { Stage::End } else { Stage::Open };
+                if self.copied == self.source.len() { last } else { more }
             }
-            (Stage::Intrude, Some(ErrorCode::PolicyViolation)) => Stage::Copy,
+            (Stage::Intrude, Some(ErrorCode::PolicyViolation)) => Stage::EndEarly,
+            // A request whose answer was lost may have moved the end of the log.
+            (Stage::EndEarly, Some(ErrorCode::None | ErrorCode::InvalidTxnState | ErrorCode::OffsetOutOfRange)) => Stage::Copy,
             (Stage::End, Some(ErrorCode::None)) => Stage::Open,
             (Stage::Produce, Some(ErrorCode::None)) if offset == self.source.end() => {
                 shared.counters.imports_ended_under_faults += u64::from(!shared.is_final);
-                Stage::Read(0)
+                Stage::EndLate
             }
+            (Stage::EndLate, Some(ErrorCode::PolicyViolation)) => Stage::Read(0),
             // The leader has not heard yet that the topic is open.
             (Stage::Produce, Some(ErrorCode::PolicyViolation)) => return Ok(None),
             // An isolated former leader may lack acknowledged batches.
-            (Stage::Copy | Stage::End, Some(ErrorCode::OffsetOutOfRange)) => return Ok(None),
+            (Stage::Copy | Stage::End | Stage::EndLate, Some(ErrorCode::OffsetOutOfRange)) => return Ok(None),
             (_, Some(error)) if error.is_retriable() => return Ok(None),
             (stage, _) => {
                 let promise = "A partition takes an import, refuses producers meanwhile, and lets them continue at its end";

@@ -66,7 +66,12 @@ impl Source {
     }
 
     pub(super) fn end(&self) -> i64 {
-        self.batches.last().map_or(0, |(header, _)| header.offset_end().0)
+        self.end_of_first(self.len()).0
+    }
+
+    /// The offset after so many batches.
+    pub(super) fn end_of_first(&self, count: usize) -> Offset {
+        self.batches[..count].last().map_or(Offset(0), |(header, _)| header.offset_end())
     }
 
     pub(super) fn count_before(&self, offset: i64) -> usize {
@@ -79,7 +84,7 @@ impl Source {
 
     /// The records field that imports the batches with these numbers.
     pub(super) fn run(&self, numbers: Range<usize>) -> Vec<Bytes> {
-        let mut run = ImportRun::new(self.batches[..numbers.start].last().map_or(Offset(0), |(header, _)| header.offset_end()));
+        let mut run = ImportRun::new(self.end_of_first(numbers.start));
         self.batches[numbers].iter().for_each(|(header, batch)| run.push(header, batch.clone()).expect("they are in order"));
         run.records()
     }
