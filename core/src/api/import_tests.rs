@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::api::backup::{BackupOrder, stored_upsertion};
-use crate::api::fetch::tests::fetch_all;
+use crate::api::fetch::tests::{fetch_all, from};
 use crate::api::produce::tests::{hello, to};
 use crate::broker::rig::Rig;
 use crate::ids::{Index, LeaderEpoch, Offset};
@@ -275,4 +275,17 @@ fn an_import_waits_for_its_format_level() {
     let refusal = rig.ask(&create_topics::Request { topics, ..Default::default() }, 7).topics.remove(0);
     assert_eq!(refusal.error_code, ErrorCode::PolicyViolation.code());
     assert!(refusal.error_message.unwrap().as_str().contains("ottla cluster finalize"));
+}
+
+#[test]
+fn a_segment_of_gap_batches_does_not_stop_retention() {
+    let (mut rig, mut large) = (Rig::new(), BatchBuilder::new());
+    rig.topic("log", 1, &[(IMPORT_SETTING, "test"), ("retention.ms", "1"), ("segment.bytes", "1048576")]);
+    large.push(1, None, Some(&vec![0; 1 << 20]));
+    assert_eq!(import(&mut rig, &run(0, &[at(10, large.build())])), Ok(11));
+    assert_eq!(rig.segments_of("log", 0).len(), 2);
+    assert_eq!(set_import(&mut rig, None), 0);
+    rig.advance(60_000);
+    let answer = rig.ask(&from("log", &[(0, 10)]), 12);
+    assert_eq!(answer.responses[0].partitions[0].error_code, ErrorCode::OffsetOutOfRange.code());
 }

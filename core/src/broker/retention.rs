@@ -52,7 +52,9 @@ impl Broker {
             let mutant = self.config.mutant;
             let end =
                 if mutant.is(Mutant::RetentionPassesStable) { raft.high_watermark() } else { partition.last_stable_offset(raft) };
-            let start = log.expired(now.wall.0, ms, bytes, end, mutant).unwrap_or(log.log_start());
+            let start = log
+                .expired_with_import(partition.imported_end(), now.wall.0, (ms, bytes), end, mutant)
+                .unwrap_or(log.log_start());
             // The start may stay while files can be deleted that another replica needed before.
             if raft.is_start_news(start) {
                 starts.push((partition.log_id, start));

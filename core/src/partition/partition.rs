@@ -129,6 +129,15 @@ impl Partition {
         self.is_importing
     }
 
+    /// The offsets before this one come from an import.
+    pub(crate) fn imported_end(&self) -> Offset {
+        match self.producers.import_stage() {
+            ImportStage::Never => Offset(0),
+            ImportStage::Running => Offset(i64::MAX),
+            ImportStage::Ended(end) => end,
+        }
+    }
+
     /// Whether its topic is open, but its log's import has no end. The leader must write one before any other batch.
     pub(crate) fn has_abandoned_import(&self) -> bool {
         self.producers.import_stage() == ImportStage::Running && !self.is_importing

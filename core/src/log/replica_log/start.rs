@@ -61,6 +61,19 @@ impl ReplicaLog {
     /// Source: Kafka `UnifiedLog.deleteOldSegments`.
     #[must_use]
     pub fn expired(&self, now_ms: i64, ms: i64, bytes: i64, end: Offset, mutant: Mutant) -> Option<Offset> {
+        self.expired_with_import(Offset(0), now_ms, (ms, bytes), end, mutant)
+    }
+
+    /// The same for a log whose offsets before `imported` come from an import. A segment there may have only gap batches, so one
+    /// without timestamps goes together with the next one that expires.
+    pub(crate) fn expired_with_import(
+        &self,
+        imported: Offset,
+        now_ms: i64,
+        (ms, bytes): (i64, i64),
+        end: Offset,
+        mutant: Mutant,
+    ) -> Option<Offset> {
         let mut excess = match u64::try_from(bytes) {
             Ok(bytes) => self.bytes().saturating_sub(bytes),
             Err(_) => 0,
@@ -74,12 +87,14 @@ impl ReplicaLog {
             let is_empty = next == base_offset;
             let is_old = ms >= 0 && max_timestamp >= 0 && now_ms.saturating_sub(max_timestamp) > ms;
             let is_excess = bytes >= 0 && excess > 0 && length <= excess;
-            if next > end || !(is_empty || next <= start || is_old || is_excess) {
+            let is_due = is_empty || next <= start || is_old || is_excess;
+            let may_be_gap = max_timestamp < 0 && next <= imported;
+            if next > end || !(is_due || may_be_gap) {
                 break;
             }
             excess = excess.saturating_sub(length);
             // A segment without records moves nothing. If a compaction removed all records before it, their offsets stay valid.
-            if !is_empty || mutant.is(Mutant::EmptySegmentMovesStart) {
+            if is_due && (!is_empty || mutant.is(Mutant::EmptySegmentMovesStart)) {
                 start = start.max(next);
             }
         }
@@ -91,8 +106,21 @@ impl ReplicaLog {
 mod tests {
     use super::*;
     use crate::ids::{LogId, Term};
-    use crate::log::batch::encode_private;
-    use crate::record::PrivateKind;
+    use crate::log::batch::{encode_private, test_batch};
+    use crate::record::{PrivateKind, patch_offset_and_epoch};
+
+    #[test]
+    fn only_an_imported_segment_without_timestamps_expires_with_the_next_one() {
+        let mut log = ReplicaLog::born(LogId(1), 1, 0);
+        for timestamp in [-1, 10, -1, 1_000] {
+            let mut batch = test_batch(2, 20, -1, timestamp);
+            patch_offset_and_epoch(&mut batch, log.log_end(), Term(4).leader_epoch());
+            log.append(batch.freeze(), &mut Vec::new());
+        }
+        let start = |imported, now_ms| log.expired_with_import(Offset(imported), now_ms, (50, -1), Offset(8), Mutant::None);
+        assert_eq!([start(8, 20), start(8, 100), start(8, 2_000)], [None, Some(Offset(4)), Some(Offset(8))]);
+        assert_eq!([start(0, 2_000), start(5, 2_000)], [None, Some(Offset(4))]);
+    }
 
     #[test]
     fn the_log_start_stays_when_a_compaction_has_removed_all_records() {
