@@ -136,7 +136,10 @@ impl Span {
     /// Fillers for a gap, one for each of its entries. They have the terms that the log knows, or else `term`. `None` if they
     /// don't fit.
     pub(crate) fn fill(&self, gap: &Part, term: Term) -> Option<Patch> {
-        let entries = if self.is_archived() { u64::from(gap.first.offset < gap.end.offset) } else { gap.entries() };
+        // In an imported log, a few bytes can span more offsets than one batch can have.
+        let offsets_max = i64::from(i32::MAX);
+        let offsets = u64::try_from(gap.end.offset.0.saturating_sub(gap.first.offset.0)).unwrap_or(0);
+        let entries = if self.is_archived() { offsets.div_ceil(offsets_max.unsigned_abs()) } else { gap.entries() };
         let mut padding = gap.bytes.len().checked_sub(usize::try_from(entries).ok()?.checked_mul(BatchHeader::SIZE)?)?;
         let (mut fillers, mut offset) = (Vec::new(), gap.first.offset);
         for index in (gap.first.index.0..).take(usize::try_from(entries).ok()?).map(Index) {
@@ -145,6 +148,7 @@ impl Span {
             let (begun, later) = self.epochs.split_at(self.epochs.partition_point(|epoch| !is_later(epoch)));
             let end =
                 later.first().filter(|_| !self.is_archived()).map_or(gap.end.offset, |(.., base)| gap.end.offset.min(*base));
+            let end = end.min(Offset(offset.0.saturating_add(offsets_max)));
             let term = begun.last().map_or(term, |(term, ..)| *term).max(Term(Term::BIRTH.0 + 1));
             fillers.push(filler(offset..end, term.leader_epoch(), BatchHeader::SIZE + core::mem::take(&mut padding))?);
             offset = end;

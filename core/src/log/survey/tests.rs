@@ -6,7 +6,7 @@ use crate::log::archive::{Archive, ArchivedFile};
 use crate::log::batch::{encode_private, test_batch};
 use crate::log::{ReadPlan, ReplicaLog};
 use crate::mutant::Mutant;
-use crate::record::{PrivateKind, patch_offset_and_epoch};
+use crate::record::{ImportRun, PrivateKind, patch_offset_and_epoch};
 
 fn records(offset: i64, term: u64, bytes: usize) -> Bytes {
     let mut batch = test_batch(2, bytes, -1, 1_000 + offset);
@@ -189,4 +189,21 @@ fn a_follower_gets_no_command_that_a_hole_follows() {
         log.parse_catch_up(&plan, low, &disk.slice(..plan.length as usize).into(), Mutant::None).ok()
     };
     assert_eq!([send(span.first.index), send(Index(span.first.index.0 + 1))], [Some(vec![commands[0].clone()]), None]);
+}
+
+#[test]
+fn fillers_span_the_many_offsets_of_an_imports_gap_batches() {
+    let (mut log, mut writes, mut run) = (ReplicaLog::born(LogId(7), 1 << 30, 0), Vec::new(), ImportRun::new(Offset(0)));
+    run.skip_to(Offset(5_000_000_000)).expect("an import takes them");
+    for batch in run.records() {
+        let mut batch = bytes::BytesMut::from(&batch[..]);
+        patch_offset_and_epoch(&mut batch, log.log_end(), Term(2).leader_epoch());
+        log.append(batch.freeze(), &mut writes);
+    }
+    log.written(writes[0].file, writes[0].end, log.last_index());
+    log.rest();
+    let span = log.span_at(writes[0].file, 0).expect("it is written");
+    let bad = Bytes::from(vec![0xff; 3 * BatchHeader::SIZE]);
+    let filled = patched(&bad, &span.fill(&gaps(&span, &bad)[0], Term::BIRTH).expect("fillers"));
+    assert_eq!(gaps(&span, &filled), []);
 }
