@@ -11,11 +11,11 @@ use super::repairs::Found;
 use super::{LogScan, Scanned};
 use crate::disk::FileName;
 use crate::ids::{Index, LogId, Offset, Term};
-use crate::log::ProducerTable;
 use crate::log::batch::{Batch, compact_command};
 use crate::log::replica_log::ReplicaLog;
 use crate::log::segment::Mark;
 use crate::log::survey::{Border, Part, Patch, Span, SpanEnd};
+use crate::log::{ImportStage, ProducerTable};
 use crate::mutant::Mutant;
 use crate::record::BatchHeader;
 use bytes::{Bytes, BytesMut};
@@ -372,15 +372,18 @@ impl LogScan {
     }
 
     /// Goes on as if the damaged place had fillers, so that the rest of the log can be served. Returns false if only the operator
-    /// may decide that: the log could reuse offsets, number its entries differently from the other replicas, or show aborted
-    /// records.
+    /// may decide that: the log could reuse offsets, number its entries differently from the other replicas, show aborted
+    /// records, or miss the end of its import.
     pub(crate) fn bridge(&mut self, span: &Span, own: &Bytes, parts: &[Part], is_only_replica: bool) -> bool {
         let Some((gap, fillers)) = parts.first().zip(self.fillers(span, own, parts)) else { return false };
         let has_end = parts.len() > 1 || gap.is_end_sure;
         let has_no_marker = gap.is_end_sure && gap.entries() == 1 && gap.bytes.len() != MARKER_BYTES;
         let has_no_transaction = self.producers.open_from().is_none() && self.produced.is_empty();
         let is_in_state = gap.is_end_sure && gap.end.index.0 <= self.producers_last.0 + 1;
-        let keeps_state = is_in_state || self.log_id != LogId::CONTROLLER && (has_no_marker || has_no_transaction);
+        let stage = self.produced.iter().rev().find_map(ImportStage::after).unwrap_or(self.producers.import_stage);
+        let has_only_records = gap.is_end_sure && gap.entries() == 1 && gap.first.offset < gap.end.offset;
+        let keeps_stage = stage != ImportStage::Running || has_only_records;
+        let keeps_state = is_in_state || self.log_id != LogId::CONTROLLER && keeps_stage && (has_no_marker || has_no_transaction);
         let is_safe = span.is_archived() || keeps_state && (gap.is_end_sure || is_only_replica);
         if !is_safe || !has_end || fillers.data.len() != gap.bytes.len() {
             return false;
