@@ -67,6 +67,10 @@ impl Donation {
     pub(crate) fn has_fillers(&self) -> bool {
         self.entries.iter().any(|(_, data)| Batch::parse(data).is_ok_and(|batch| batch.is_filler))
     }
+
+    pub(crate) fn has_private_batches(&self) -> bool {
+        self.entries.iter().any(|(_, data)| Batch::parse(data).is_ok_and(|batch| batch.is_private))
+    }
 }
 
 impl LogScan {

@@ -69,13 +69,14 @@ impl Span {
         Some(self.patch(at, &run)).filter(|back| back.data != own[at..gap.bytes.end])
     }
 
-    /// Cuts a patch before its first batch in whose place `own` has a header with quite another CRC. A misdirected write may have
-    /// put that batch into the donor's file. `None` if the rest changes nothing.
+    /// Cuts a patch before its first private batch in whose place `own` has a header with quite another CRC. A misdirected write
+    /// may have put that batch into the donor's file. `None` if the rest changes nothing.
     pub(crate) fn uncontradicted(&self, own: &Bytes, mut patch: Patch) -> Option<Patch> {
         let own = own.get(usize::try_from(patch.position - self.position).ok()?..).unwrap_or_default();
         let mut at = 0;
         while let Ok(new) = Batch::parse(&patch.data[at..])
-            && !Batch::parse(own.get(at..).unwrap_or_default()).is_ok_and(|old| (old.crc ^ new.crc).count_ones() > FLIPS_MAX)
+            && !Batch::parse(own.get(at..).unwrap_or_default())
+                .is_ok_and(|old| new.is_private && !new.is_filler && (old.crc ^ new.crc).count_ones() > FLIPS_MAX)
         {
             at += new.length;
         }

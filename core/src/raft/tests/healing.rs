@@ -2,10 +2,11 @@
 
 use super::cluster::{Cluster, GROUP};
 use crate::disk::{DiskAction, DiskOp, FileName};
+use crate::ids::LogId;
 use crate::limits::{HEALING_NEWS_MAX, HEALING_OPERATIONS_MAX};
 use crate::log::{Batch, Promises};
 use crate::mutant::Mutant;
-use crate::raft::{Damage, HEALING_LEVEL, HealingNews, Replicas};
+use crate::raft::{Damage, HEALING_LEVEL, HealingNews, Proposal, Replicas};
 use core::ops::Range;
 
 impl Cluster {
@@ -310,4 +311,54 @@ fn open_operations_and_waiting_news_are_bounded() {
     assert_eq!(cluster.engine(0).offline().len(), 0);
     (0..HEALING_NEWS_MAX).for_each(|_| _ = cluster.engine(0).scrub_now());
     assert_eq!(cluster.engine(0).take_healing_news().len(), HEALING_NEWS_MAX);
+}
+
+/// Ends a log with ten ever shorter commands. Returns its file, its bytes, and where the commands begin.
+fn with_commands(log_id: LogId) -> (Cluster, FileName, Vec<u8>, Vec<usize>) {
+    let mut cluster = Cluster::filled(1, 3, 1 << 20);
+    let commands = || (0..10).map(|n| Proposal::Command(vec![7; 200 - 10 * n].into())).collect();
+    assert!((0..3).any(|number| cluster.engine(number).propose(log_id, commands()).is_ok()));
+    cluster.drain();
+    let is_it = |it: &&FileName| matches!(it, FileName::Segment { .. }) && it.log_id() == Some(log_id);
+    let file = *cluster.disks[0].files.keys().filter(is_it).max().expect("a segment");
+    let whole = cluster.disks[0].files[&file].data.clone();
+    let at: Vec<usize> =
+        core::iter::successors(Some(0), |at: &usize| Some(at + Batch::parse(&whole[*at..]).ok()?.length)).collect();
+    (cluster, file, whole, at[at.len() - 11..].to_vec())
+}
+
+#[test]
+fn a_spoiled_crc_after_the_mark_costs_no_command() {
+    let (mut cluster, file, whole, at) = with_commands(LogId::CONTROLLER);
+    for (number, command) in [7, 7, 8].into_iter().enumerate() {
+        cluster.spoil(number, file, |data| data[at[command] + 17] ^= 0xff);
+    }
+    cluster.restart(0..3);
+    cluster.pass(6_000);
+    assert!(cluster.disks.iter().all(|disk| disk.files[&file].data.starts_with(&whole)));
+}
+
+#[test]
+fn a_spoiled_crc_in_a_passed_row_blocks_no_repair() {
+    let (mut cluster, file, _, at) = with_commands(LogId::CONTROLLER);
+    cluster.pass(3_000);
+    for (number, command) in [7, 3, 3].into_iter().enumerate() {
+        cluster.spoil(number, file, |data| data[at[command]..at[command + 1]].fill(0));
+    }
+    cluster.restart(0..3);
+    cluster.spoil(0, file, |data| [at[0] + 17..at[2], at[5]..at[6]].into_iter().for_each(|it| data[it].fill(0)));
+    cluster.pass(100_000);
+    assert!((0..3).all(|number| !cluster.engine(number).is_offline(LogId::CONTROLLER)));
+}
+
+#[test]
+fn a_partition_takes_no_misdirected_command() {
+    let (mut cluster, file, whole, at) = with_commands(GROUP);
+    cluster.pass(3_000);
+    cluster.spoil(0, file, |data| data.copy_within(at[8]..at[9], at[5]));
+    cluster.spoil(1, file, |data| data[at[5] + 90] ^= 1);
+    cluster.spoil(2, file, |data| data[at[2]..at[3]].fill(0));
+    cluster.restart(0..3);
+    cluster.pass(10_000);
+    assert!(cluster.disks[1].files[&file].data.starts_with(&whole));
 }

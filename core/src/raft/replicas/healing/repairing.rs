@@ -304,8 +304,12 @@ impl Replicas {
         let waits = is_open && now.monotonic < attempt.until;
         let is_passed = self.held(log_id).is_some() && is_for_passed(&attempt);
         // A replica with the right command may still be busy with its own earlier damage.
-        let since = self.repair_of(log_id).tries.get(&attempt.hole.key()).and_then(|tries| tries.since);
-        let is_choosy = log_id == LogId::CONTROLLER && since.is_none_or(|since| now.monotonic < since.plus_ms(PATIENCE_MS));
+        // The attempts at a passed row share the patience of the place at which the scan waits.
+        let tries = self.repair_of(log_id).tries.iter().filter(|(key, _)| is_passed || **key == attempt.hole.key());
+        let since = tries.filter_map(|(_, tries)| tries.since).min();
+        // A failed attempt at the tail would truncate the log.
+        let is_at_tail = self.held(log_id).is_some_and(|held| held.scan.is_at_tail());
+        let is_choosy = !is_at_tail && since.is_none_or(|since| now.monotonic < since.plus_ms(PATIENCE_MS));
         let doubtful = || if waits { None } else { self.find_patch(log_id, &attempt, true, is_choosy) };
         if let Some((file, patch)) = self.find_patch(log_id, &attempt, false, false).or_else(doubtful) {
             // The patch of a missing file takes space.
@@ -348,12 +352,14 @@ impl Replicas {
         self.healing.wake(log_id);
     }
 
-    /// With `is_choosy`, it takes no batch in whose place this replica still has the header of another one.
+    /// With `is_choosy`, it takes no private batch in whose place this replica still has the header of another one.
     fn find_patch(&self, log_id: LogId, attempt: &Attempt, is_second_choice: bool, is_choosy: bool) -> Option<(FileName, Patch)> {
         let (span, own, parts) = attempt.read.as_ref()?;
-        // Another replica may still have the records that one has given up. And the controller's commands have no offsets, so a
-        // damaged replica may have one in the place of another.
-        let is_doubtful = |answer: &Answer| answer.donation.has_fillers() || log_id == LogId::CONTROLLER && !answer.is_sound;
+        // Another replica may still have the records that one has given up. And commands have no offsets, so a damaged replica
+        // may have one in the place of another.
+        let is_doubtful = |it: &Answer| {
+            it.donation.has_fillers() || !it.is_sound && (log_id == LogId::CONTROLLER || it.donation.has_private_batches())
+        };
         let is_contradicted = || {
             attempt.said().any(|(_, it)| {
                 !is_doubtful(it) && it.verdict == Verdict::Whole && it.donation.settled >= attempt.hole.first.index
