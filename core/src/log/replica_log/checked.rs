@@ -52,7 +52,9 @@ impl ReplicaLog {
                 }
                 // A read to the end of the segment ends with a whole batch.
                 Err(BatchError::Short(_)) if index > low && (at == read.len() || !plan.is_to_end || trusts_no_ops) => {
-                    return self.without_doubtful_end(plan, at, entries);
+                    // Only the first entry of a term is a no-op.
+                    let may_be_no_op = trusts_no_ops || self.term(Index(index.0 - 2)) != self.term(Index(index.0 - 1));
+                    return self.without_doubtful_end(plan, at, entries, may_be_no_op);
                 }
                 Err(error) => {
                     let position = plan.position + at as u64;
@@ -64,12 +66,20 @@ impl ReplicaLog {
 
     /// A private batch has no offset, so only the batch after it shows that no misdirected write has put it there. Drops the last
     /// entry, which ends `end` bytes into the read, if a hole follows it, or if the read may have ended within its row.
-    fn without_doubtful_end(&self, plan: &CatchUpPlan, end: usize, mut entries: Vec<Bytes>) -> Result<Vec<Bytes>, String> {
+    fn without_doubtful_end(
+        &self,
+        plan: &CatchUpPlan,
+        end: usize,
+        mut entries: Vec<Bytes>,
+        may_be_no_op: bool,
+    ) -> Result<Vec<Bytes>, String> {
         let position = plan.position + end as u64;
         let is_before_hole = self.holes().iter().any(|hole| hole.key() == (plan.file, position));
-        let is_cut_off = !plan.is_to_end && end as u64 > plan.stretch.length && entries.len() > 1;
+        let (end, row) = (end as u64, plan.stretch.length);
+        let is_cut_off = end < row || !plan.is_to_end && end > row && (entries.len() > 1 || row > 0);
         if is_before_hole || is_cut_off {
-            entries.pop_if(|last| Batch::parse(last).is_ok_and(|batch| batch.is_private && !batch.is_noop()));
+            let is_in_place = |batch: &Batch| batch.is_noop() && (may_be_no_op || batch.is_filler);
+            entries.pop_if(|last| Batch::parse(last).is_ok_and(|batch| batch.is_private && !is_in_place(&batch)));
         }
         if entries.is_empty() {
             return Err(format!("{:?} position {position}: damage follows an entry without an offset", plan.file));

@@ -172,23 +172,42 @@ fn a_damaged_batch_still_contradicts_another_one_by_its_crc() {
     assert_eq!(span.uncontradicted(&own, patch(&[misdirected])), None);
 }
 
-#[test]
-fn a_follower_gets_no_command_that_a_hole_follows() {
+fn command(bytes: usize) -> Bytes {
+    encode_private(PrivateKind::Command, Offset(0), Term(2), &vec![7; bytes])
+}
+
+/// A log of these commands, its file, and the file's bytes after the disk has written `stray` over the second command.
+fn misdirected(commands: &[Bytes], stray: Bytes) -> (ReplicaLog, FileName, Bytes) {
     let (mut log, mut writes) = (ReplicaLog::born(LogId(7), 1 << 30, 0), Vec::new());
-    let commands = [10, 100, 20, 30].map(|bytes| encode_private(PrivateKind::Command, Offset(0), Term(2), &vec![7; bytes]));
     commands.iter().for_each(|command| _ = log.append(command.clone(), &mut writes));
     log.written(writes[0].file, writes[0].end, log.last_index());
     log.rest();
-    // The disk has written the last command over the beginning of the second.
-    let disk = patched(&commands.concat().into(), &Patch { position: commands[0].len() as u64, data: commands[3].clone() });
-    let span = log.span_at(writes[0].file, 0).expect("it is written");
-    let disk = changed(&disk, |bytes| bytes[commands[0].len() + commands[1].len()..].fill(0));
-    log.note_survey(&span, &span.survey(&disk)).expect("a hole");
-    let send = |low| {
-        let plan = log.plan_catch_up(low, 1_000);
-        log.parse_catch_up(&plan, low, &disk.slice(..plan.length as usize).into(), Mutant::None).ok()
-    };
-    assert_eq!([send(span.first.index), send(Index(span.first.index.0 + 1))], [Some(vec![commands[0].clone()]), None]);
+    (log, writes[0].file, patched(&commands.concat().into(), &Patch { position: commands[0].len() as u64, data: stray }))
+}
+
+#[test]
+fn a_follower_gets_no_private_batch_that_a_hole_follows() {
+    let commands = [10, 100, 20, 30].map(command);
+    for stray in [commands[3].clone(), encode_private(PrivateKind::Noop, Offset(0), Term(2), &[])] {
+        let (mut log, file, disk) = misdirected(&commands, stray);
+        let span = log.span_at(file, 0).expect("it is written");
+        let disk = changed(&disk, |bytes| bytes[commands[0].len() + commands[1].len()..].fill(0));
+        log.note_survey(&span, &span.survey(&disk)).expect("a hole");
+        let send = |low| {
+            let plan = log.plan_catch_up(low, 1_000);
+            log.parse_catch_up(&plan, low, &disk.slice(..plan.length as usize).into(), Mutant::None).ok()
+        };
+        assert_eq!([send(span.first.index), send(Index(span.first.index.0 + 1))], [Some(vec![commands[0].clone()]), None]);
+    }
+}
+
+#[test]
+fn a_follower_gets_no_command_that_ends_just_before_its_row() {
+    let commands = [16_000, 1_000, 980].map(command);
+    let (log, _, disk) = misdirected(&commands, commands[2].clone());
+    let plan = log.plan_catch_up(Index(2), 1);
+    let sent = log.parse_catch_up(&plan, Index(2), &disk.slice(..plan.length as usize).into(), Mutant::None);
+    assert_eq!(sent, Ok(vec![commands[0].clone()]));
 }
 
 #[test]
