@@ -227,8 +227,11 @@ impl Cluster {
         for log_id in mirror.logs() {
             let Some(log) = mirror.log(log_id) else { continue };
             let Some((first, last)) = log.last_segment() else { continue };
-            // An only voter would lose its records for good, and each of two voters may go on alone.
-            let Some(promised) = self.watch.promised(node, log_id).filter(|promised| promised.voters.len() > 2) else { continue };
+            // An only voter would lose its records for good, and so could one of two voters that may go on alone.
+            let least = if log_id == LogId::CONTROLLER || !self.shape.upkeep.shrinks { 2 } else { 3 };
+            let Some(promised) = self.watch.promised(node, log_id).filter(|promised| promised.voters.len() >= least) else {
+                continue;
+            };
             // So could a log with a voter that has not created its replica yet: that voter would elect this broker.
             let has_log =
                 |voter: &BrokerId| self.disk(usize::try_from(voter.0).expect("a node")).inventory().logs.contains(&log_id);
