@@ -158,6 +158,8 @@ struct Unmatched {
     offsets: BTreeMap<u64, i64>,
     /// The unmatched keys and offsets of each open transaction, by producer id.
     open: BTreeMap<i64, Vec<(u64, i64)>>,
+    /// The length of all lists in `open`. A transaction may repeat a key.
+    open_records: usize,
 }
 
 impl Unmatched {
@@ -166,6 +168,7 @@ impl Unmatched {
             Kind::Record { key, .. } => drop(self.offsets.remove(&key)),
             Kind::Marker(marker) => {
                 for (key, offset) in self.open.remove(&marker.producer_id).into_iter().flatten() {
+                    self.open_records -= 1;
                     if !marker.is_commit && self.offsets.get(&key) == Some(&offset) {
                         self.offsets.remove(&key);
                     }
@@ -177,10 +180,11 @@ impl Unmatched {
     fn add(&mut self, digest: &Digest) {
         self.pass(digest);
         let Kind::Record { key, is_live: true, transaction } = digest.kind else { return };
-        if self.offsets.len() >= WATCHED_KEYS_MAX {
+        if self.offsets.len().max(self.open_records) >= WATCHED_KEYS_MAX {
             return warn(format!("the search for missed deletions covers only {WATCHED_KEYS_MAX} keys of a partition"));
         }
         self.offsets.insert(key, digest.offset);
+        self.open_records += usize::from(transaction.is_some());
         transaction.into_iter().for_each(|producer| self.open.entry(producer).or_default().push((key, digest.offset)));
     }
 
@@ -204,6 +208,17 @@ mod tests {
             let abort = Kind::Marker(EndMarker { producer_id: 1, producer_epoch: 0, coordinator_epoch: 0, is_commit: false });
             Ok(Digest { offset, content: letter.into(), kind: if letter == '!' { abort } else { record } })
         })
+    }
+
+    #[test]
+    fn the_watched_keys_have_a_limit() {
+        let offsets = (1_000..).take(WATCHED_KEYS_MAX - 1).map(|key| (key, 9)).collect();
+        let mut keys = Unmatched { offsets, ..Unmatched::default() };
+        assert_eq!(merge(log("abc"), log("..c"), Some(&mut keys)).unwrap(), Ok(1));
+        assert_eq!((keys.offsets.len(), keys.first()), (WATCHED_KEYS_MAX, Some(0)));
+        let mut keys = Unmatched { open_records: WATCHED_KEYS_MAX - 1, ..Unmatched::default() };
+        assert_eq!(merge(log("x!xxc"), log("....c"), Some(&mut keys)).unwrap(), Ok(1));
+        assert_eq!(keys.open[&1], [('x'.into(), 2)]);
     }
 
     #[test]
