@@ -146,15 +146,21 @@ impl RemoteLog {
     }
 
     /// The start after retention. The oldest segments go while they are older than `ms` (-1: no limit), or fit into `excess_bytes`.
-    pub(crate) fn expired(&self, now_ms: i64, ms: i64, mut excess_bytes: u64) -> Offset {
-        let gone = self.segments.iter().take_while(|segment| {
+    /// Before `imported`, a segment without timestamps may hold only gap batches. It goes with the next one that expires.
+    pub(crate) fn expired(&self, now_ms: i64, ms: i64, mut excess_bytes: u64, imported: Offset) -> Offset {
+        let mut start = self.start;
+        // A compaction may have left no record in a segment, and so no time.
+        for segment in self.segments.iter().filter(|segment| segment.bytes > 0) {
             let is_old = ms >= 0 && segment.max_timestamp >= 0 && now_ms.saturating_sub(segment.max_timestamp) > ms;
-            let is_excess = excess_bytes > 0 && segment.bytes <= excess_bytes;
+            let may_be_gap = segment.max_timestamp < 0 && segment.end <= imported;
+            if is_old || segment.bytes <= excess_bytes {
+                start = segment.end;
+            } else if !may_be_gap {
+                break;
+            }
             excess_bytes = excess_bytes.saturating_sub(segment.bytes);
-            // A compaction may have left no record in a segment, and so no time.
-            is_old || is_excess || segment.bytes == 0
-        });
-        gone.filter(|segment| segment.bytes > 0).last().map_or(self.start, |segment| segment.end)
+        }
+        start
     }
 
     pub(crate) fn encode(&self) -> Bytes {

@@ -125,7 +125,15 @@ fn an_object_makes_room_only_after_its_reader_is_done_or_gone() {
 fn a_segment_without_records_does_not_stop_retention() {
     let mut log = RemoteLog::EMPTY.clone();
     log.segments = vec![RemoteSegment { bytes: 0, max_timestamp: -1, ..segment(0, 3) }, segment(3, 5)];
-    assert_eq!([log.expired(100, 1_000, 0), log.expired(100, 1, 0)], [Offset(0), Offset(5)]);
+    assert_eq!([1_000, 1].map(|ms| log.expired(100, ms, 0, Offset(0))), [Offset(0), Offset(5)]);
+}
+
+#[test]
+fn only_an_imported_remote_segment_without_timestamps_expires_with_the_next_one() {
+    let mut log = RemoteLog::EMPTY.clone();
+    log.segments = vec![RemoteSegment { max_timestamp: -1, ..segment(0, 3) }, segment(3, 5)];
+    let starts = [(1, 0), (1, 3), (1_000, 3)].map(|(ms, imported)| log.expired(100, ms, 0, Offset(imported)));
+    assert_eq!(starts, [0, 5, 0].map(Offset));
 }
 
 #[test]

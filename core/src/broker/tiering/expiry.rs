@@ -45,7 +45,13 @@ impl Broker {
         } else {
             remote.gap_or_end(log.log_start())
         };
-        let local = log.expired(now.wall.0, settings.local_ms, settings.local_bytes, uploaded, mutant);
+        let local = log.expired_with_import(
+            partition.imported_end(),
+            now.wall.0,
+            (settings.local_ms, settings.local_bytes),
+            uploaded,
+            mutant,
+        );
         let local = local.filter(|_| settings.is_copied()).unwrap_or(log.log_start()).max(start);
         let local = raft.is_start_news(local).then_some(Proposal::LogStart(local));
         let proposals: Vec<Proposal> =
@@ -65,10 +71,12 @@ impl Broker {
             _ => (-1, -1),
         };
         let total = remote.bytes().saturating_add(log.bytes_after(remote.end()));
-        let start = remote.expired(now.wall.0, ms, u64::try_from(bytes).map_or(0, |bytes| total.saturating_sub(bytes)));
+        let excess = u64::try_from(bytes).map_or(0, |bytes| total.saturating_sub(bytes));
+        let start = remote.expired(now.wall.0, ms, excess, partition.imported_end());
         if settings.is_copied() || start < remote.end() {
             return start;
         }
-        log.expired(now.wall.0, ms, bytes, partition.last_stable_offset(raft), mutant).map_or(start, |local| local.max(start))
+        log.expired_with_import(partition.imported_end(), now.wall.0, (ms, bytes), partition.last_stable_offset(raft), mutant)
+            .map_or(start, |local| local.max(start))
     }
 }
