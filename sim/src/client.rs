@@ -18,6 +18,7 @@ use crate::check::group_log::GroupHistory;
 use crate::check::history::{History, Key};
 use crate::check::promises::{Asked, Note};
 use crate::check::schemas::Schemas;
+use crate::check::shares::LastElections;
 use crate::check::transactions::Transactions;
 use crate::leaders::Leaders;
 use crate::lives::Lives;
@@ -67,6 +68,8 @@ pub(crate) struct Shared {
     pub(crate) now: u64,
     /// Number of elections so far, over all logs.
     pub(crate) elections: u64,
+    /// The elections that may have ended locks of share groups.
+    pub(crate) last_elections: LastElections,
 }
 
 impl Shared {
@@ -93,6 +96,7 @@ impl Shared {
             readers: plan.cast.groups(),
             now: 0,
             elections: 0,
+            last_elections: LastElections::default(),
         }
     }
 

@@ -42,7 +42,7 @@ use crate::timeline::Timeline;
 use crate::wire;
 use crate::world::World;
 use bytes::Bytes;
-use ottla_core::ids::ConnectionId;
+use ottla_core::ids::{ConnectionId, LogId};
 use ottla_core::mutant::Mutant;
 use ottla_core::sorted::SortedMap;
 use ottla_plan::Error;
@@ -263,6 +263,7 @@ impl Run {
         while !self.cluster.is_over() && self.cluster.next_at().is_none_or(|at| at < self.until_us) {
             let happening = self.cluster.step();
             if !self.cluster.watch.fresh.is_empty() {
+                self.note_elections();
                 self.ask_fresh_leaders();
             }
             let Some(happening) = happening else {
@@ -450,6 +451,14 @@ impl Run {
                 self.drive(id, Outcome::Lost);
             }
             Waiting::Nothing | Waiting::Sleep { .. } | Waiting::Reply { .. } | Waiting::Done => {}
+        }
+    }
+
+    /// Tells the checks of share groups about new leaders.
+    fn note_elections(&mut self) {
+        let watch = &self.cluster.watch;
+        for (_, log_id) in watch.fresh.iter().filter(|(_, log_id)| *log_id != LogId::CONTROLLER) {
+            self.shared.last_elections.note(watch.labels.get(log_id).map(String::as_str), watch.counters.elections);
         }
     }
 

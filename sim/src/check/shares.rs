@@ -7,6 +7,10 @@
 //! | `share-lock` | A leader gives a record to no second member while the first one's lock and session last. |
 //! | `share-lost` | In the end, a member has accepted each record, or the record has a dead letter. |
 //! | `dead-letter` | A letter has the value, the last delivery count and the true cause of its record. |
+//!
+//! Locks end with the leadership, so two members may work on a record after an election. A deposed coordinator's old state makes a
+//! leader drop its locks too. So an election in the record's partition or in `__consumer_offsets` excuses a second holder, and
+//! nothing else: the counts still rise, and the first holder gets a confirmation only if the record is finished.
 
 use super::breach::{Breach, breach};
 use super::history::Key;
@@ -48,6 +52,28 @@ struct RecordHistory {
     overruled_at: Option<u64>,
     /// Whether a dead letter has a copy of it.
     has_letter: bool,
+}
+
+/// The elections that may end locks. Each number counts the elections of the run up to such a one.
+#[derive(Debug, Default)]
+pub(crate) struct LastElections {
+    of_partitions: SortedMap<String, u64>,
+    of_coordinators: u64,
+}
+
+impl LastElections {
+    /// The partition with this label has a new leader. A log without a label may be that of a coordinator.
+    pub(crate) fn note(&mut self, label: Option<&str>, elections: u64) {
+        match label.filter(|label| !label.starts_with("__consumer_offsets-")) {
+            Some(label) => _ = self.of_partitions.insert(label.into(), elections),
+            None => self.of_coordinators = elections,
+        }
+    }
+
+    /// The last one that concerns a partition.
+    pub(crate) fn of(&self, topic: &str, partition: i32) -> u64 {
+        self.of_partitions.get(&format!("{topic}-{partition}")).copied().unwrap_or(0).max(self.of_coordinators)
+    }
 }
 
 /// The history of one share group.
@@ -118,7 +144,7 @@ impl ShareHistory {
         )
     }
 
-    /// A fetch has acquired an offset. `got` has the time and the elections at its answer.
+    /// A fetch has acquired an offset. `got` has the time of its answer, and the elections up to the last one that may end locks.
     pub(crate) fn delivered(
         &mut self,
         [asked, got]: [Asked; 2],
@@ -143,7 +169,7 @@ impl ShareHistory {
             return breach("share-count", format!("Each delivery raises the count, up to {}, but {what}.", self.limit));
         }
         for earlier in record.deliveries.iter().filter(|one| one.count < count || one.got_at <= asked.at) {
-            let is_same_leader = (earlier.asked.broker, earlier.asked.elections) == (got.broker, got.elections);
+            let is_same_leader = earlier.asked.broker == got.broker && got.elections <= earlier.asked.elections;
             if is_same_leader && earlier.locked_at.is_some_and(|at| got.at < at + self.lock_us) {
                 self.taken_from.entry(earlier.asked.session).or_insert((got.at, place));
             }
@@ -182,6 +208,35 @@ impl ShareHistory {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    const PLACE: Place = (Key { life: 0, partition: 0 }, 5);
+    const FIRST: Asked = Asked { session: 1, broker: 0, at: 1, elections: 3 };
+    const SECOND: Asked = Asked { session: 2, broker: 0, at: 2, elections: 4 };
+
+    /// Two members get a record, with an election in this partition between them.
+    fn two_holders(label: &str) -> ShareHistory {
+        let (mut history, mut last) = (ShareHistory::new(1_000, 5), LastElections::default());
+        history.delivered([FIRST; 2], PLACE, 1, None).expect("the first delivery");
+        last.note(Some(label), SECOND.elections);
+        let got = Asked { elections: last.of("jobs", 0), ..SECOND };
+        history.delivered([SECOND, got], PLACE, 2, None).expect("the first session may have ended");
+        history
+    }
+
+    #[test]
+    fn only_an_election_of_its_leader_or_coordinator_ends_a_lock() {
+        for (label, is_excused) in [("jobs-0", true), ("__consumer_offsets-0", true), ("jobs-1", false)] {
+            assert_eq!(two_holders(label).session_lives(Asked { at: 3, ..FIRST }).is_ok(), is_excused, "{label}");
+        }
+    }
+
+    #[test]
+    fn an_election_excuses_no_repeated_count_and_no_verdict_of_the_former_holder() {
+        let (mut history, third) = (two_holders("jobs-0"), Asked { session: 3, broker: 1, at: 9, elections: 5 });
+        assert_eq!(history.delivered([third; 2], PLACE, 2, None).map_err(|it| it.check), Err("share-count"));
+        history.confirmed(4, Asked { at: 3, ..FIRST }, PLACE, Verdict::Release);
+        assert_eq!(history.delivered([third; 2], PLACE, 3, None).map_err(|it| it.check), Err("share-lock"));
+    }
 
     #[test]
     fn a_letter_with_a_wrong_cause_count_or_value_is_found() {

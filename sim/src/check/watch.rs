@@ -119,7 +119,7 @@ pub(crate) struct Watch {
     pub(super) votes: SortedMap<(usize, LogId, Term), usize>,
     pub(super) members: super::members::MembersSeen,
     /// The name of each log's folder.
-    pub(super) labels: SortedMap<LogId, String>,
+    pub(crate) labels: SortedMap<LogId, String>,
     pub(crate) compactions: super::compactions::Compactions,
     pub(crate) fronts: super::fronts::Fronts,
     pub(crate) tiers: super::tiers::Tiers,

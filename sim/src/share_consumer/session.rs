@@ -155,7 +155,8 @@ impl Worker {
         }
         let values: SortedMap<i64, u64> =
             records.iter().filter(|it| it.value != MARKER).map(|it| (it.offset, it.value)).collect();
-        let got = Asked { at: shared.now, elections: shared.elections, ..request.asked };
+        let elections = shared.last_elections.of(&self.options.topic, key.partition);
+        let got = Asked { at: shared.now, elections, ..request.asked };
         for range in &answer.acquired_records {
             for offset in range.first_offset..=range.last_offset {
                 let value = values.get(&offset).copied();
