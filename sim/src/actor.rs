@@ -13,6 +13,7 @@ use crate::importer::Importer;
 use crate::member::{self, Member};
 use crate::plan::Prepared;
 use crate::registry::Registrar;
+use crate::resetter::Resetter;
 use crate::share_consumer::{self, Worker};
 use crate::transactional::{self, Transactional};
 use ottla_plan::ClientKind;
@@ -27,6 +28,7 @@ pub(crate) enum Actor {
     Transactional(Box<Transactional>),
     Committed(Box<Committed>),
     Share(Box<Worker>),
+    Resetter(Box<Resetter>),
     Registry(Box<Registrar>),
     /// The plain client of the final checks, and the consumer of committed records that follows it.
     Inspector(Box<Client>, Box<Committed>),
@@ -90,6 +92,7 @@ impl Actor {
                 let options = share_consumer::Options { group, topic, lock_us, limit, locks, reads_committed, is_last };
                 Actor::Share(Box::new(Worker::new(id, brokers, options, agenda)))
             }
+            ClientKind::Resetter { topic } => Actor::Resetter(Box::new(Resetter::new(id, plan, topic, agenda))),
             ClientKind::Import {} => Actor::Importer(Box::new(Importer::new(brokers, agenda))),
             ClientKind::ReadCommitted {} => Actor::Committed(Box::new(Committed::new(id, brokers, agenda))),
             ClientKind::Registry { timeout_us } => {
@@ -109,6 +112,7 @@ impl Actor {
             Actor::Member(member) => member.next(shared, outcome),
             Actor::Transactional(producer) => producer.next(shared, outcome),
             Actor::Share(worker) => worker.next(shared, outcome),
+            Actor::Resetter(resetter) => resetter.next(shared, outcome),
             Actor::Committed(consumer) => consumer.next(shared, outcome),
             Actor::Registry(registry) => registry.next(shared, outcome),
             Actor::Inspector(_, consumer) if shared.is_read => consumer.next(shared, outcome),
@@ -129,6 +133,7 @@ impl Actor {
             Actor::Member(member) => member.trouble(),
             Actor::Transactional(producer) => producer.trouble(),
             Actor::Share(worker) => worker.trouble(),
+            Actor::Resetter(resetter) => resetter.trouble(),
             Actor::Committed(consumer) => consumer.trouble(),
             Actor::Registry(registry) => registry.trouble(),
         }

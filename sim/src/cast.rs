@@ -122,7 +122,11 @@ impl Cast {
             | ClientKind::Share { lock_us: us, .. }
             | ClientKind::Registry { timeout_us: us }
             | ClientKind::Member { rebalance_us: us, .. } => *us,
-            ClientKind::ReadCommitted {} | ClientKind::Admin {} | ClientKind::Import {} | ClientKind::Tally {} => 0,
+            ClientKind::ReadCommitted {}
+            | ClientKind::Admin {}
+            | ClientKind::Import {}
+            | ClientKind::Resetter { .. }
+            | ClientKind::Tally {} => 0,
         };
         let kind = |role: &Role| core::mem::discriminant(&role.kind);
         let clashes = |other: &Role| role.group().is_some() && other.group() == role.group() && kind(other) != kind(role);
@@ -133,7 +137,7 @@ impl Cast {
         } else if matches!(role.kind, ClientKind::Transactional { has_old_protocol: true, .. }) && has_late_requests(plan) {
             Err("With the old protocol, a late request may hit the next transaction. Remove late frames, or all other faults."
                 .into())
-        } else if matches!(role.kind, ClientKind::Share { .. }) && plan.is(Setting::Outdated) {
+        } else if matches!(role.kind, ClientKind::Share { .. } | ClientKind::Resetter { .. }) && plan.is(Setting::Outdated) {
             Err("The previous release has no share groups.".into())
         } else if self.roles.iter().any(clashes) {
             Err("A group and a transactional id need different names.".into())
@@ -207,7 +211,7 @@ impl Cast {
             .is_some_and(|first| first.id == role.id)
     }
 
-    /// Number of clients that may write records.
+    /// Number of clients that may write records, or reset a share group.
     pub(crate) fn producers(&self) -> usize {
         let writes = |role: &&Role| {
             matches!(
@@ -215,6 +219,7 @@ impl Cast {
                 ClientKind::Plain { .. }
                     | ClientKind::Idempotent { .. }
                     | ClientKind::Import {}
+                    | ClientKind::Resetter { .. }
                     | ClientKind::Transactional { .. }
             )
         };
@@ -293,7 +298,7 @@ fn check_topic(client: &ClientKind, operation: &OperationKind, topics: &[TopicPl
     if *client != (ClientKind::Admin {}) && operation.place().is_some_and(|(name, _)| name == SCHEMAS_TOPIC) {
         return Err(ONLY_REGISTRIES.into());
     }
-    if let ClientKind::Share { topic, .. } = client
+    if let ClientKind::Share { topic, .. } | ClientKind::Resetter { topic } = client
         && !topics.iter().any(|it| it.name == *topic && !it.is_mortal && !it.is_frail)
     {
         return Err(format!("A share group must account for all records, so it needs a topic that lasts. `{topic}` does not."));

@@ -45,6 +45,7 @@ mod panics;
 mod plan;
 mod registry;
 pub mod report;
+mod resetter;
 mod run;
 pub mod shape;
 mod share_consumer;

@@ -172,6 +172,10 @@ counters! {
     letters_of_exhausted,
     /// Share groups that accounted for all their records in the end.
     share_groups_audited,
+    /// Deliveries that the checks compared with a confirmed reset of their share group.
+    share_resets_checked,
+    /// Answers to fetches after a confirmed deletion of their share group's offsets.
+    share_deletions_checked,
     /// Conditional appends without a known outcome.
     conditions_unknown,
     /// Acknowledged requests of importers.

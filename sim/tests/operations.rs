@@ -70,6 +70,25 @@ fn the_operator_moves_replicas_and_replaces_a_broker() {
 }
 
 #[test]
+fn fetches_follow_the_resets_and_the_deletion_of_a_share_group() {
+    let lines = "
+client 0 plain
+client 1 resetter topic=b
+at 2s client=0 produce topic=b batches=10
+at 3s client=1 reset-offsets
+at 6s client=1 reset-offsets percent=50
+at 7s client=1 acquire
+at 8s client=1 reset-offsets percent=20
+at 8s client=1 acquire
+at 8s client=1 acquire
+at 9s client=1 delete-offsets
+at 9s client=1 acquire
+heal 10s";
+    let counted = passed(&parsed(lines)).counters;
+    assert!(counted.share_resets_checked >= 2 && counted.share_deletions_checked == 1, "{counted:?}");
+}
+
+#[test]
 fn the_final_checks_run_without_clients_and_without_topics() {
     passed(&Plan::parse("ottla-plan 1\nheal 0s").unwrap());
     assert_eq!(passed(&parsed("heal 0s")).counters.acked, 3);

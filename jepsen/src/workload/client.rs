@@ -219,7 +219,10 @@ impl<'a> Client<'a> {
             | OperationKind::DeleteVersion { .. }
             | OperationKind::DeleteSubject { .. }
             | OperationKind::Reread {} => skip("only the simulator plays a schema registry"),
-            OperationKind::Work { .. } => skip("only the simulator plays the share consumers of a plan"),
+            OperationKind::Work { .. }
+            | OperationKind::ResetOffsets { .. }
+            | OperationKind::DeleteOffsets {}
+            | OperationKind::Acquire {} => skip("only the simulator plays the share consumers of a plan"),
             OperationKind::Copy { .. } => skip("only the simulator plays an importer"),
         }
     }

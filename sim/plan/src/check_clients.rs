@@ -57,7 +57,11 @@ pub(crate) fn check_client(kind: &ClientKind, earlier: &[Client]) -> Result<(), 
             name("group", group)?;
             at_least("session", *session_us, SESSION_US_MIN).and(at_least("rebalance", *rebalance_us, *session_us))
         }
-        ClientKind::ReadCommitted {} | ClientKind::Admin {} | ClientKind::Import {} | ClientKind::Tally {} => Ok(()),
+        ClientKind::ReadCommitted {}
+        | ClientKind::Admin {}
+        | ClientKind::Import {}
+        | ClientKind::Resetter { .. }
+        | ClientKind::Tally {} => Ok(()),
     }
 }
 
@@ -85,6 +89,8 @@ pub(crate) fn check_operation(Operation { client: id, kind, .. }: &Operation, cl
         within("back", *back, 0, 1_000)
     } else if let OperationKind::DeleteRecords { percent, .. } = kind {
         within("percent", *percent, 0, 200)
+    } else if let OperationKind::ResetOffsets { percent } = kind {
+        within("percent", *percent, 0, 100)
     } else if let OperationKind::Register { subject, .. }
     | OperationKind::DeleteVersion { subject, .. }
     | OperationKind::DeleteSubject { subject, .. } = kind

@@ -90,6 +90,10 @@ statements! {
             /// `share.isolation.level`.
             reads_committed: bool as Flag "read-committed" = "no",
         }
+        /// Its groups have no members, and names that begin with `reset.`. Only the simulator has this client.
+        Resetter "resetter" "an operator who resets a share group in partition 0 of {topic}" {
+            topic: String as Topic "topic",
+        }
     }
 }
 

@@ -259,6 +259,11 @@ statements! {
         Copy "copy" "imports {batches} more batches" {
             batches: u64 as Number "batches" = "1",
         }
+        ResetOffsets "reset-offsets" "makes its share group start after {percent} % of the known records" {
+            percent: u64 as Number "percent" = "0",
+        }
+        DeleteOffsets "delete-offsets" "deletes the offsets of its share group" {}
+        Acquire "acquire" "fetches a few records for its share group, and keeps their locks" {}
     }
 }
 
@@ -297,6 +302,7 @@ impl OperationKind {
             Self::Copy { .. } => &["import"],
             Self::Count { .. } => &["tally"],
             Self::Work { .. } => &["share"],
+            Self::ResetOffsets { .. } | Self::DeleteOffsets {} | Self::Acquire {} => &["resetter"],
             Self::Register { .. } | Self::DeleteVersion { .. } | Self::DeleteSubject { .. } | Self::Reread {} => &["registry"],
         }
     }

@@ -1,7 +1,8 @@
 //! Checks the committed states of share groups in `__consumer_offsets`: no stored delivery count falls, and no finished or dead
-//! record comes back. The simulated clients never reset the offsets of a share group.
+//! record comes back. The only exception is a reset, in a group whose client asks for resets.
 
 use super::breach::{Breach, breach};
+use super::share_resets::GROUP_PREFIX;
 use ottla_core::ids::LogId;
 use ottla_core::protocol::Text;
 use ottla_core::share::{Progress, ProgressRecord, Standing, Unfinished};
@@ -18,7 +19,10 @@ impl ShareLog {
     /// Takes the next record of the log.
     pub(super) fn record(&mut self, key: &[u8], value: Option<&[u8]>) {
         let Some(ProgressRecord { group, log_id, progress: Some(next) }) = ProgressRecord::decode(key, value) else { return };
-        if let Some(last) = self.states.insert((group.clone(), log_id), next.clone()).filter(|last| !may_follow(last, &next)) {
+        let is_reset = next.leader_epoch < 0 && next.unfinished.is_empty() && group.as_str().starts_with(GROUP_PREFIX);
+        if let Some(last) =
+            self.states.insert((group.clone(), log_id), next.clone()).filter(|last| !is_reset && !may_follow(last, &next))
+        {
             self.first_fault.get_or_insert_with(|| format!("group {group} has {next:?} after {last:?} in log {log_id}"));
         }
     }

@@ -9,9 +9,11 @@ mod importer;
 mod operator;
 mod producers;
 mod registries;
+mod resetter;
 mod workers;
 
 pub(super) use importer::add_importer;
+pub(super) use resetter::add_resetter;
 
 use super::SECOND;
 use super::topics::Changes;

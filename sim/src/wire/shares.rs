@@ -1,10 +1,12 @@
 //! Encodes the requests of simulated share consumers, and decodes their answers and dead letters.
 
-use super::{decoded, frame};
+use super::{decoded, error, frame};
 use crate::check::breach::{Breach, breach};
 use bytes::Bytes;
 use ottla_core::ids::TopicId;
-use ottla_core::protocol::messages::{fetch, incremental_alter_configs, share_acknowledge, share_fetch};
+use ottla_core::protocol::messages::{
+    alter_share_group_offsets, delete_share_group_offsets, fetch, incremental_alter_configs, share_acknowledge, share_fetch,
+};
 use ottla_core::record::{BatchHeader, Record, each_record};
 use ottla_core::sorted::SortedMap;
 
@@ -41,6 +43,30 @@ pub(crate) fn configure(group: &str, settings: &[(&str, &str)]) -> Bytes {
         settings.iter().map(|&(name, value)| Configs { name: name.into(), config_operation: 0, value: Some(value.into()) });
     let resources = vec![Resources { resource_type: GROUP, resource_name: group.into(), configs: configs.collect() }];
     frame(&incremental_alter_configs::Request { resources, validate_only: false }, 1, 1)
+}
+
+/// Sets a group's start offset in partition 0.
+pub(crate) fn reset_offsets(group: &str, topic: &str, start_offset: i64) -> Bytes {
+    use alter_share_group_offsets::request::{Partitions, Topics};
+    let topics = vec![Topics { topic_name: topic.into(), partitions: vec![Partitions { partition_index: 0, start_offset }] }];
+    frame(&alter_share_group_offsets::Request { group_id: group.into(), topics }, 0, 1)
+}
+
+/// Whether the answer confirms the reset.
+pub(crate) fn is_reset(frame: Bytes) -> Result<bool, Breach> {
+    let topics = decoded::<alter_share_group_offsets::Request>(frame, 0)?.responses;
+    Ok(topics.iter().flat_map(|topic| &topic.partitions).any(|partition| partition.error_code == error::NONE))
+}
+
+/// Deletes a group's offsets in a topic.
+pub(crate) fn delete_offsets(group: &str, topic: &str) -> Bytes {
+    let topics = vec![delete_share_group_offsets::request::Topics { topic_name: topic.into() }];
+    frame(&delete_share_group_offsets::Request { group_id: group.into(), topics }, 0, 1)
+}
+
+/// Whether the answer confirms the deletion.
+pub(crate) fn is_deleted(frame: Bytes) -> Result<bool, Breach> {
+    Ok(decoded::<delete_share_group_offsets::Request>(frame, 0)?.responses.iter().any(|topic| topic.error_code == error::NONE))
 }
 
 /// The topic of a ShareFetch request.
