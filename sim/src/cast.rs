@@ -87,6 +87,7 @@ impl Cast {
                 let is_it = |name: &String| *name == topic.name;
                 topic.is_late |= matches!(&operation.kind, OperationKind::CreateTopic { topic: name } if is_it(name));
                 topic.is_mortal |= matches!(&operation.kind, OperationKind::RecreateTopic { topic: name } if is_it(name));
+                topic.is_retiered |= matches!(&operation.kind, OperationKind::Tier { topic: name, .. } if is_it(name));
                 topic.is_shortened |= matches!(&operation.kind, OperationKind::DeleteRecords { topic: name, .. } if is_it(name));
             }
         }

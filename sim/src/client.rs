@@ -9,6 +9,7 @@ mod offsets;
 mod replies;
 mod session;
 mod shorten;
+mod tiering;
 
 use crate::action::{Action, Outcome};
 use crate::agenda::{Agenda, LOOK_US, Purpose};
@@ -28,10 +29,11 @@ use crate::wire::{self, FetchAnswer, FetchPart, ProducePart, SessionAsk};
 use crate::workload::TopicPlan;
 use bytes::Bytes;
 use ottla_core::random::keyed;
-use ottla_core::sorted::SortedMap;
+use ottla_core::sorted::{SortedMap, SortedSet};
 use ottla_plan::{Acks, OperationKind, Which};
 use session::FetchSession;
 use std::collections::VecDeque;
+use tiering::Local;
 
 /// The state that all clients of a run share.
 #[derive(Debug)]
@@ -202,6 +204,8 @@ enum Doing {
     DeleteRecords { key: Key, offset: i64, version: i16 },
     Offsets { key: Key, version: i16, which: Which, epoch: i32, told: usize },
     EpochEnd { key: Key, version: i16 },
+    Tier { topic: usize, local: Local },
+    EndAging { topic: usize },
 }
 
 /// One client.
@@ -225,6 +229,8 @@ pub(crate) struct Client {
     creating: Option<usize>,
     /// A topic that it asked to delete, without an answer so far.
     deleting: Option<usize>,
+    /// The topics for which it has asked for a local retention by age.
+    aging: SortedSet<usize>,
     positions: SortedMap<Key, i64>,
     /// Its last acknowledged write to each partition.
     written: SortedMap<Key, offsets::OwnWrite>,
@@ -256,6 +262,7 @@ impl Client {
             again: VecDeque::new(),
             creating: None,
             deleting: None,
+            aging: SortedSet::new(),
             positions: SortedMap::new(),
             written: SortedMap::new(),
             to_restart: Vec::new(),
@@ -306,6 +313,9 @@ impl Client {
             return self.inspect(shared);
         }
         if shared.is_final {
+            if let Some(action) = self.end_aging(shared) {
+                return action;
+            }
             shared.active -= 1;
             return Action::Done;
         }
@@ -373,6 +383,9 @@ impl Client {
             Some(self.ask_epoch_end(shared, key, back))
         } else if let &OperationKind::DeleteRecords { percent, .. } = operation {
             Some(self.shorten(shared, key, percent))
+        } else if let &OperationKind::Tier { local, is_by_age, is_paused, .. } = operation {
+            let limit = if is_by_age { Local::Ms(local) } else { Local::Bytes(local) };
+            Some(self.tier(shared, shared.lives.get(key.life).topic, if is_paused { Local::All } else { limit }))
         } else if let OperationKind::RecreateTopic { .. } = operation {
             let topic = shared.lives.get(key.life).topic;
             let life = shared.lives.current(topic)?;

@@ -176,6 +176,12 @@ counters! {
     share_resets_checked,
     /// Answers to fetches after a confirmed deletion of their share group's offsets.
     share_deletions_checked,
+    /// Confirmed changes of a topic's local retention.
+    tier_limits_changed,
+    /// Confirmed requests to pause a topic's uploads.
+    tiers_paused,
+    /// Confirmed requests for tiered storage in a topic that was created without it.
+    tiers_enabled_late,
     /// Conditional appends without a known outcome.
     conditions_unknown,
     /// Acknowledged requests of importers.

@@ -15,9 +15,9 @@ use crate::check::promises::Note;
 use crate::check::shares::ShareHistory;
 use crate::client::Shared;
 use crate::leaders::Leaders;
-use crate::wire::{self, PartitionSeen, error, groups, shares};
+use crate::wire::{self, PartitionSeen, configs, error, groups};
 use bytes::Bytes;
-use ottla_core::protocol::messages::{incremental_alter_configs, share_group_heartbeat};
+use ottla_core::protocol::messages::share_group_heartbeat;
 use ottla_core::sorted::{SortedMap, SortedSet};
 use ottla_plan::OperationKind;
 
@@ -192,7 +192,7 @@ impl Worker {
                 ("errors.deadletterqueue.topic.name", &letter_topic(group)),
                 ("errors.deadletterqueue.copy.record.enable", "true"),
             ];
-            return Some((broker, shares::configure(group, &settings), Doing::Configure));
+            return Some((broker, configs::set(configs::GROUP, group, &settings), Doing::Configure));
         }
         (!team.has_letter_topic).then(|| {
             let settings = [("errors.deadletterqueue.group.enable", "true"), ("retention.ms", "-1")];
@@ -208,10 +208,7 @@ impl Worker {
             Doing::Session(request) => return self.worked(shared, &request, frame),
             Doing::Audit(request) => return self.audited(shared, request, frame),
             Doing::Configure => {
-                let code = wire::decoded::<incremental_alter_configs::Request>(frame, 1)?
-                    .responses
-                    .first()
-                    .map_or(-1, |it| it.error_code);
+                let code = configs::outcome(frame)?;
                 self.team(shared).is_configured |= code == error::NONE;
                 code
             }

@@ -3,6 +3,7 @@
 //! The simulated clients need not know which fields each version of a Kafka request has. They pass a version to each function of
 //! this module, so that different runs test different versions.
 
+pub(crate) mod configs;
 pub(crate) mod groups;
 pub(crate) mod schemas;
 pub(crate) mod shares;

@@ -21,6 +21,8 @@ pub(crate) struct TopicPlan {
     pub(crate) is_mortal: bool,
     /// Whether an operation deletes its records.
     pub(crate) is_shortened: bool,
+    /// Whether an operation turns on its tiered storage, or changes that.
+    pub(crate) is_retiered: bool,
     /// Whether it may lose all records with a disk, because it has one replica.
     pub(crate) is_frail: bool,
 }
@@ -29,7 +31,17 @@ impl TopicPlan {
     /// A topic that keeps its records and its id.
     pub(crate) fn new(name: &str, partitions: i32, replicas: usize, configs: Vec<(String, String)>) -> TopicPlan {
         let name = name.to_string();
-        TopicPlan { name, partitions, replicas, configs, is_late: false, is_mortal: false, is_shortened: false, is_frail: false }
+        TopicPlan {
+            name,
+            partitions,
+            replicas,
+            configs,
+            is_late: false,
+            is_mortal: false,
+            is_shortened: false,
+            is_retiered: false,
+            is_frail: false,
+        }
     }
 
     /// The batch as the client sends it: compressed, if the topic makes the broker decompress it. The broker then stores the
@@ -49,9 +61,9 @@ impl TopicPlan {
         self.configs.iter().any(|(name, value)| name == "cleanup.policy" && value == "compact")
     }
 
-    /// Whether brokers move its older records to the remote store.
+    /// Whether brokers may move its older records to the remote store.
     pub(crate) fn is_tiered(&self) -> bool {
-        crate::plan::is_tiered(&self.configs)
+        self.is_retiered || crate::plan::is_tiered(&self.configs)
     }
 
     /// Whether retention may delete its records.

@@ -89,6 +89,25 @@ heal 10s";
 }
 
 #[test]
+fn a_topic_in_use_gets_tiered_storage_and_other_limits() {
+    let lines = "
+config remote.log.storage.system.enable true
+config remote.log.manager.task.interval.ms 100
+client 0 plain
+at 2s client=0 produce topic=b batches=10
+at 4s client=0 tier topic=b
+at 6s client=0 tier topic=b paused
+at 6s client=0 produce topic=b batches=10
+at 7s client=0 tier topic=b local=100 by-age
+heal 8s";
+    let counted = passed(&parsed(lines)).counters;
+    assert_eq!((counted.tier_limits_changed, counted.tiers_paused), (2, 1));
+    assert!(counted.remote_segments > 0 && counted.remote_reads > 0, "{counted:?}");
+    let error = check_plan(&parsed(&format!("{lines}\nat 3s client=0 delete-records topic=b"))).unwrap_err();
+    assert!(error.message.contains("from the start"), "{error}");
+}
+
+#[test]
 fn the_final_checks_run_without_clients_and_without_topics() {
     passed(&Plan::parse("ottla-plan 1\nheal 0s").unwrap());
     assert_eq!(passed(&parsed("heal 0s")).counters.acked, 3);

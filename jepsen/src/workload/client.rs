@@ -223,6 +223,7 @@ impl<'a> Client<'a> {
             | OperationKind::ResetOffsets { .. }
             | OperationKind::DeleteOffsets {}
             | OperationKind::Acquire {} => skip("only the simulator plays the share consumers of a plan"),
+            OperationKind::Tier { .. } => skip("only the simulator changes the settings of tiered storage"),
             OperationKind::Copy { .. } => skip("only the simulator plays an importer"),
         }
     }

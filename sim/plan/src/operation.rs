@@ -264,6 +264,15 @@ statements! {
         }
         DeleteOffsets "delete-offsets" "deletes the offsets of its share group" {}
         Acquire "acquire" "fetches a few records for its share group, and keeps their locks" {}
+        Tier "tier" "turns on tiered storage for {topic}, and changes its local retention" {
+            topic: String as Topic "topic",
+            /// `local.retention.bytes`.
+            local: u64 as Number "local" = "0",
+            /// The limit is `local.retention.ms` instead, until the faults end.
+            is_by_age: bool as Flag "by-age" = "no",
+            /// `remote.log.copy.disable`. The topic then has no local limit.
+            is_paused: bool as Flag "paused" = "no",
+        }
     }
 }
 
@@ -278,6 +287,7 @@ impl OperationKind {
             | Self::EpochEnd { .. }
             | Self::DeleteRecords { .. }
             | Self::CreateTopic { .. }
+            | Self::Tier { .. }
             | Self::RecreateTopic { .. } => &["plain"],
             Self::Resend { .. } | Self::NewEpoch { .. } | Self::SkipSequence { .. } => &["idempotent"],
             Self::Join {}

@@ -26,6 +26,9 @@ impl Client {
             Doing::DeleteRecords { key, .. } => self.last_trouble = format!("no answer to DeleteRecords of {key:?}"),
             Doing::Offsets { key, .. } => self.last_trouble = format!("no answer to ListOffsets of {key:?}"),
             Doing::EpochEnd { key, .. } => self.last_trouble = format!("no answer to OffsetForLeaderEpoch of {key:?}"),
+            Doing::Tier { topic, .. } | Doing::EndAging { topic } => {
+                self.last_trouble = format!("no answer to IncrementalAlterConfigs of topic {topic}");
+            }
             Doing::Nothing => {}
         }
     }
@@ -111,6 +114,14 @@ impl Client {
                 self.offsets_replied(shared, (key, version, which), (epoch, told), frame)
             }
             Doing::EpochEnd { key, version } => self.epoch_end_replied(key, version, frame),
+            Doing::Tier { topic, local } => super::tiering::count(shared, topic, local, frame),
+            Doing::EndAging { topic } => {
+                match wire::configs::outcome(frame)? {
+                    error::NONE | error::UNKNOWN_TOPIC_OR_PARTITION => _ = self.aging.remove(&topic),
+                    other => self.try_again(format!("IncrementalAlterConfigs of topic {topic} answered {other}")),
+                }
+                Ok(())
+            }
         }
     }
 

@@ -47,6 +47,7 @@ impl Theme {
 pub fn draw_plan(seed: u64) -> Plan {
     let mut plan = drill_or_ordinary(seed);
     operations::add_resetter(&mut plan);
+    operations::add_tier_changes(&mut plan);
     // Followers sleep only with pre-vote and check-quorum. After a short sleep, they would wake even with a bug.
     let sleeps_long = plan.is(Setting::RaftPreVote)
         && plan.is(Setting::RaftCheckQuorum)

@@ -10,10 +10,12 @@ mod operator;
 mod producers;
 mod registries;
 mod resetter;
+mod tiering;
 mod workers;
 
 pub(super) use importer::add_importer;
 pub(super) use resetter::add_resetter;
+pub(super) use tiering::add_tier_changes;
 
 use super::SECOND;
 use super::topics::Changes;

@@ -61,13 +61,17 @@ pub(super) fn check(plan: &Plan) -> Result<(), String> {
     // The last check waits for the next sweep.
     let is_quick =
         plan.configs.get("remote.log.manager.task.interval.ms").is_some_and(|ms| ms.parse().is_ok_and(|ms: u64| ms <= 500));
-    for topic in plan.topics.iter().filter(|topic| is_tiered(&topic.configs)) {
+    let is_changed =
+        |name: &str| plan.operations.iter().any(|it| matches!(&it.kind, OperationKind::Tier { topic, .. } if topic == name));
+    for topic in plan.topics.iter().filter(|topic| is_tiered(&topic.configs) || is_changed(&topic.name)) {
         let why = if !has_store || !is_quick {
             "Add `config remote.log.storage.system.enable true` and `config remote.log.manager.task.interval.ms 500` or less, and remove `set outdated`."
         } else if !may_be_tiered(topic) {
             "A compacted topic can't have tiered storage."
         } else if number(topic, "retention.bytes").is_some_and(|total| number(topic, "local.retention.bytes") > Some(total)) {
             "local.retention.bytes must not be greater than retention.bytes."
+        } else if !is_tiered(&topic.configs) && !keeps_records(plan, topic) {
+            "The checks need remote.storage.enable=true from the start in a topic whose records are deleted."
         } else {
             continue;
         };
@@ -76,11 +80,17 @@ pub(super) fn check(plan: &Plan) -> Result<(), String> {
     Ok(())
 }
 
+/// Whether only tiered storage moves the start of the topic's local logs.
+pub(super) fn keeps_records(plan: &Plan, topic: &Topic) -> bool {
+    let shortens = |kind: &OperationKind| matches!(kind, OperationKind::DeleteRecords { topic: name, .. } if *name == topic.name);
+    number(topic, "retention.bytes").is_none() && !plan.operations.iter().any(|it| shortens(&it.kind))
+}
+
 fn may_be_tiered(topic: &Topic) -> bool {
     topic.name != SCHEMAS_TOPIC
         && !topic.configs.iter().any(|(name, value)| name == "cleanup.policy" && value.contains("compact"))
 }
 
-fn number(topic: &Topic, setting: &str) -> Option<u64> {
+pub(super) fn number(topic: &Topic, setting: &str) -> Option<u64> {
     topic.configs.iter().find(|(name, _)| name == setting)?.1.parse().ok()
 }

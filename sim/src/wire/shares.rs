@@ -5,13 +5,10 @@ use crate::check::breach::{Breach, breach};
 use bytes::Bytes;
 use ottla_core::ids::TopicId;
 use ottla_core::protocol::messages::{
-    alter_share_group_offsets, delete_share_group_offsets, fetch, incremental_alter_configs, share_acknowledge, share_fetch,
+    alter_share_group_offsets, delete_share_group_offsets, fetch, share_acknowledge, share_fetch,
 };
 use ottla_core::record::{BatchHeader, Record, each_record};
 use ottla_core::sorted::SortedMap;
-
-/// The type of a group among the resources with settings.
-const GROUP: i8 = 32;
 
 /// A type of acknowledgement.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -34,15 +31,6 @@ pub(crate) struct Letter {
     pub(crate) count: i16,
     pub(crate) is_rejected: bool,
     pub(crate) value: Option<u64>,
-}
-
-/// Sets settings of a group, in version 1.
-pub(crate) fn configure(group: &str, settings: &[(&str, &str)]) -> Bytes {
-    use incremental_alter_configs::request::{Configs, Resources};
-    let configs =
-        settings.iter().map(|&(name, value)| Configs { name: name.into(), config_operation: 0, value: Some(value.into()) });
-    let resources = vec![Resources { resource_type: GROUP, resource_name: group.into(), configs: configs.collect() }];
-    frame(&incremental_alter_configs::Request { resources, validate_only: false }, 1, 1)
 }
 
 /// Sets a group's start offset in partition 0.
