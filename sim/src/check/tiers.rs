@@ -22,6 +22,8 @@ pub(crate) struct Tiers {
     /// The topics with tiered storage, except those that may lose their only replica.
     pub(crate) topics: SortedSet<String>,
     logs: SortedMap<LogId, Option<Tier>>,
+    /// The revisions of the cluster's topics whose deletions `logs` has.
+    revisions: SortedSet<(LogId, usize)>,
 }
 
 #[derive(Debug)]
@@ -68,6 +70,7 @@ impl Tiers {
             let folder = partition_folder(broker.cluster().birth(), &format!("{topic}-{number}"), log_id);
             let tier = Tier { folder, commit: Index(0), list: None, segments: Vec::new(), is_deleted: false };
             self.logs.insert(log_id, self.topics.contains(&topic).then_some(tier));
+            self.revisions = SortedSet::new();
         }
         self.logs.get_mut(&log_id)?.as_mut()
     }
@@ -79,6 +82,9 @@ impl Tiers {
 
     /// Learns which topics a broker knows as deleted.
     pub(crate) fn note_deletions(&mut self, broker: &Broker) {
+        if !self.revisions.insert(broker.cluster().topics_revision()) {
+            return;
+        }
         for (log_id, tier) in self.logs.range_mut(..broker.cluster().next_log()) {
             tier.iter_mut().for_each(|tier| tier.is_deleted |= broker.cluster().partition_of(*log_id).is_none());
         }
