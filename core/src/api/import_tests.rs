@@ -234,6 +234,17 @@ fn the_leader_ends_an_import_that_its_importer_has_left_open() {
 }
 
 #[test]
+fn an_imported_transaction_outlasts_a_restart_and_verifies_no_producer() {
+    let mut rig = importing(Rig::new());
+    assert_eq!(import(&mut rig, &[records(0, BatchBuilder::new().in_transaction(7, 3, 0))]), Ok(2));
+    let mut rig = rig.restart();
+    rig.advance(60_000);
+    assert_eq!(import(&mut rig, &[import_end(Offset(2))]), Err(ErrorCode::InvalidTxnState));
+    assert_eq!(set_import(&mut rig, None), 0);
+    assert!(rig.view().partitions.iter().any(|it| it.producers().has_open_transaction(7, 3) && !it.has_open_transaction(7, 3)));
+}
+
+#[test]
 fn a_leader_with_old_settings_imports_nothing_after_a_producers_batch() {
     let mut rig = importing(Rig::new());
     assert_eq!(import(&mut rig, &[records(0, BatchBuilder::new())]), Ok(2));

@@ -172,10 +172,11 @@ impl Partition {
         &mut self.producers
     }
 
-    /// Whether the producer has a transaction open here, in this epoch. Counts what is not committed, too.
+    /// Whether the producer has a transaction open here, in this epoch. Counts what is not committed, too. An imported
+    /// transaction does not count, because it belongs to another cluster's producer with that id.
     #[must_use]
     pub fn has_open_transaction(&self, producer: i64, epoch: i16) -> bool {
-        self.producers.has_open_transaction(producer, epoch)
+        self.producers.import_stage() != ImportStage::Running && self.producers.has_open_transaction(producer, epoch)
     }
 
     /// Its segments in tiered storage.
