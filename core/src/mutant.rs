@@ -368,6 +368,8 @@ catalogue! {
     ImportAckedBeforeCommit = 251,
     /// A partition keeps the imported producers, so it takes a new producer with the same id for one of them.
     ImportedProducersKept = 252,
+    /// A leader judges a producer's batch before it ends an import that its importer has left open.
+    AbandonedImportNotEnded = 253,
     /// Local retention deletes segments that the remote store does not have yet.
     LocalDeletedBeforeUpload = 260,
     /// A leader commits a remote segment before the store has confirmed its objects.

@@ -61,7 +61,7 @@ impl Broker {
             }
             return;
         };
-        if partition.has_abandoned_import() {
+        if partition.has_abandoned_import() && !self.config.mutant.is(Mutant::AbandonedImportNotEnded) {
             return self.propose_after_import(now, log_id, taken, out);
         }
         let raft = self.local.replicas.group(log_id).expect("it has a next place");
