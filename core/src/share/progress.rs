@@ -29,7 +29,7 @@ const STANDINGS: [Standing; 4] =
 pub struct Progress {
     /// Names this state. A leader may replace only the state whose stamp it knows. It is 0 before the first fetch or reset.
     pub stamp: u64,
-    /// The epoch of the leader that wrote it; -1 after a reset.
+    /// The epoch of the leader that wrote it; -1 after a reset, and -2 after a deletion of the offsets.
     pub leader_epoch: i32,
     /// The first offset that was never delivered. If it is negative, `share.auto.offset.reset` decides.
     pub end: i64,

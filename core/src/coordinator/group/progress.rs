@@ -1,7 +1,8 @@
 //! Stores the [`Progress`] of share groups, for the leaders of their partitions and for administrators.
 //!
 //! A leader replaces a state only if it names that state's stamp. This one rule refuses a deposed leader, a late message, and a
-//! leader that has missed a reset of the offsets.
+//! leader that has missed a reset of the offsets. For the same reason, a deletion of offsets leaves a state with a new stamp. Clients
+//! never see that state, and it goes with its topic or its group.
 
 use super::groups::{Group, Groups};
 use super::{Answer, Turn, share};
@@ -37,6 +38,9 @@ pub(crate) enum ProgressAction {
     Delete(Vec<LogId>),
 }
 
+/// The leader epoch of the state that a deletion leaves.
+const DELETED: i32 = -2;
+
 static NONE: ProgressByLog = ProgressByLog::new();
 
 pub(super) fn decide(groups: &Groups, turn: &mut Turn<'_>, caller: Caller, question: ProgressQuestion) {
@@ -52,7 +56,7 @@ fn act(groups: &Groups, turn: &mut Turn<'_>, id: &Text, action: ProgressAction) 
     match action {
         ProgressAction::Load(log_id) => check_use(groups, turn, id, log_id).map(|()| copy(log_id).into_iter().collect()),
         ProgressAction::Store { log_id, expected, progress } => {
-            let stamp = stored.get(&log_id).map_or(0, |present| present.stamp);
+            let stamp = stamp_of(stored, log_id);
             if stamp == expected || turn.context.mutant.is(Mutant::StaleProgressStored) {
                 check_use(groups, turn, id, log_id)?;
                 write(turn, id, log_id, Some(&progress));
@@ -65,7 +69,8 @@ fn act(groups: &Groups, turn: &mut Turn<'_>, id: &Text, action: ProgressAction) 
             let cluster = turn.context.cluster;
             let topics =
                 groups.share(id).into_iter().flat_map(|group| cluster.topics().filter(|topic| group.subscribes(&topic.name)));
-            let mut all = stored.clone();
+            let mut all: ProgressByLog =
+                stored.keys().copied().filter(|log_id| is_listed(stored, *log_id)).filter_map(copy).collect();
             if !groups.may_hold_locks(id) {
                 let locked =
                     all.values_mut().flat_map(|one| &mut one.unfinished).filter(|range| range.standing == Standing::Locked);
@@ -93,17 +98,27 @@ fn act(groups: &Groups, turn: &mut Turn<'_>, id: &Text, action: ProgressAction) 
         }
         ProgressAction::Delete(logs) => {
             check_empty(groups, id)?;
-            let deleted: ProgressByLog = logs.into_iter().filter_map(copy).collect();
+            let deleted: ProgressByLog = logs.into_iter().filter(|log_id| is_listed(stored, *log_id)).filter_map(copy).collect();
             check_size(id, deleted.len())?;
-            deleted.keys().for_each(|log_id| write(turn, id, *log_id, None));
+            let fence = Progress { stamp: turn.context.random | 1, leader_epoch: DELETED, ..Progress::at(-1) };
+            deleted.keys().for_each(|log_id| write(turn, id, *log_id, Some(&fence)));
             Ok(deleted)
         }
     }
 }
 
+fn stamp_of(stored: &ProgressByLog, log_id: LogId) -> u64 {
+    stored.get(&log_id).map_or(0, |present| present.stamp)
+}
+
+/// Whether the partition has a state that clients see.
+fn is_listed(stored: &ProgressByLog, log_id: LogId) -> bool {
+    stored.get(&log_id).is_some_and(|present| present.leader_epoch != DELETED)
+}
+
 /// A partition gets its first state only while a member subscribes to its topic. So a late fetch revives no deleted offsets.
 fn check_use(groups: &Groups, turn: &Turn<'_>, id: &str, log_id: LogId) -> Result<(), ErrorCode> {
-    if groups.progress(id).contains_key(&log_id) {
+    if is_listed(groups.progress(id), log_id) {
         return Ok(());
     }
     let cluster = turn.context.cluster;
@@ -129,15 +144,15 @@ pub(super) fn write(turn: &mut Turn<'_>, id: &str, log_id: LogId, progress: Opti
 /// The group's last subscriber of these topics has gone. As in Kafka, their partitions stay in the group until an administrator
 /// deletes the offsets, so those that nobody has fetched get a state without a start.
 ///
-/// That state has the stamp 0, so it refuses no leader's first write. It only affects listings, so a full turn omits it.
+/// That state keeps the stamp, so it refuses no leader's first write. It only affects listings, so a full turn omits it.
 pub(super) fn keep_listed<'a>(turn: &mut Turn<'_>, id: &str, stored: &ProgressByLog, topics: impl Iterator<Item = &'a Text>) {
     let cluster = turn.context.cluster;
     let partitions = topics.filter_map(|name| cluster.topic(name)).flat_map(|topic| &topic.partitions);
-    for partition in partitions.filter(|partition| !stored.contains_key(&partition.log_id)) {
+    for partition in partitions.filter(|partition| !is_listed(stored, partition.log_id)) {
         if turn.bytes() >= EXPIRY_BYTES_PER_TURN {
             return;
         }
-        write(turn, id, partition.log_id, Some(&Progress::at(-1)));
+        write(turn, id, partition.log_id, Some(&Progress { stamp: stamp_of(stored, partition.log_id), ..Progress::at(-1) }));
     }
 }
 

@@ -4,12 +4,13 @@ use super::assignor::{Candidate, assign};
 use super::record::{Records, ShareGroupMetadataValue};
 use crate::coordinator::group::consumer::partitions::Partitions;
 use crate::coordinator::group::rig::Rig;
-use crate::coordinator::group::{Answer, Ask, Client, Groups, Question};
+use crate::coordinator::group::{Answer, Ask, Client, Groups, ProgressAction, ProgressByLog, ProgressQuestion, Question};
 use crate::coordinator::rig::World;
 use crate::coordinator::{Caller, Coordinator};
 use crate::limits::{CONSUMER_GROUP_BYTES_MAX, SHARE_GROUPS_MAX};
 use crate::protocol::messages::share_group_heartbeat::{Request, Response};
 use crate::protocol::{ErrorCode, Text};
+use crate::share::Progress;
 use crate::sorted::SortedSet;
 
 fn rig() -> Rig {
@@ -67,6 +68,37 @@ fn a_group_keeps_the_partitions_of_a_topic_that_its_last_subscriber_drops() {
         rig.groups().progress("g").len()
     });
     assert_eq!(kept, [0, 2]);
+}
+
+fn progress(rig: &mut Rig, action: ProgressAction) -> Result<ProgressByLog, ErrorCode> {
+    let request = rig.ask(0, Question::Progress(ProgressQuestion { group: "g".into(), action }));
+    rig.answer(request).expect("the answer comes at once").map(|answer| answer.try_into().expect("its answer"))
+}
+
+#[test]
+fn a_late_first_write_revives_no_deleted_offsets() {
+    let rig = &mut rig();
+    send(rig, beat("a", 0));
+    let logs: Vec<_> = progress(rig, ProgressAction::List).expect("the group exists").into_keys().collect();
+    let log_id = logs[0];
+    let store = |expected| ProgressAction::Store { log_id, expected, progress: Progress { stamp: 7, ..Progress::at(9) } };
+    let count = |rig: &mut Rig, action| progress(rig, action).map(|states| states.len());
+    assert_eq!(count(rig, store(0)), Ok(0));
+    send(rig, beat("a", -1));
+    for deleted in [2, 0] {
+        assert_eq!(count(rig, ProgressAction::Delete(logs.clone())), Ok(deleted));
+    }
+    rig.change_coordinator();
+    assert_eq!(count(rig, ProgressAction::List), Ok(0));
+    assert_eq!(count(rig, ProgressAction::Load(log_id)), Err(ErrorCode::GroupIdNotFound));
+    for epoch in [0, -1] {
+        send(rig, beat("a", epoch));
+        assert_eq!(count(rig, store(0)), Err(ErrorCode::FencedStateEpoch));
+        assert_eq!(count(rig, ProgressAction::List), Ok(2));
+    }
+    let loaded =
+        progress(rig, ProgressAction::Load(log_id)).expect("the partition is listed").remove(&log_id).expect("its state");
+    assert_eq!((loaded.end, count(rig, store(loaded.stamp))), (-1, Ok(0)));
 }
 
 /// Kafka 4.3.1 writes the same for a first member without partitions, apart from names, hash and time.
