@@ -37,7 +37,8 @@ impl ShareOffset {
         ShareOffset {
             start: (partition.start_offset >= 0).then_some(partition.start_offset),
             leader_epoch: (partition.leader_epoch >= 0).then_some(partition.leader_epoch),
-            lag: (partition.lag >= 0).then_some(partition.lag),
+            // A reset may lie outside the log, and the broker then still subtracts the start from the end.
+            lag: (partition.start_offset >= 0 && partition.lag != -1).then_some(partition.lag.max(0)),
             locked: count("locked="),
             dead: count("dead="),
         }
@@ -118,4 +119,17 @@ fn offsets_of(group: &describe::response::Groups) -> Result<ShareOffsets, Failur
         topic.partitions.iter().map(|one| (TopicPartition::new(&topic.topic_name, one.partition_index), ShareOffset::of(one)))
     });
     Ok(offsets.collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_start_outside_the_log_counts_no_records() {
+        for (start_offset, lag, expected) in [(2, 4, Some(4)), (2, -1, None), (100, -94, Some(0)), (-5, 11, None)] {
+            let partition = describe::response::Partitions { start_offset, lag, ..Default::default() };
+            assert_eq!(ShareOffset::of(&partition).lag, expected, "{start_offset}, {lag}");
+        }
+    }
 }
