@@ -356,6 +356,8 @@ catalogue! {
     AbortedRecordsShared = 229,
     /// The end of a share session also releases the records of other members.
     CloseReleasesOthers = 230,
+    /// A coordinator confirms the reset of a share group to an earlier offset, and keeps the later one.
+    ShareResetOnlyForward = 231,
     /// A member of a streams group gets an active task that another process has not given up.
     TaskRevocationNotAwaited = 240,
     /// A member of a streams group gets a task that its process still has in the other role.

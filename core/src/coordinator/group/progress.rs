@@ -89,8 +89,10 @@ fn act(groups: &Groups, turn: &mut Turn<'_>, id: &Text, action: ProgressAction) 
                 share::ShareGroup::create(groups, turn, id).map_err(|refusal| refusal.error)?
             }
             let stamp = turn.context.random | 1;
+            let kept = if turn.context.mutant.is(Mutant::ShareResetOnlyForward) { stored } else { &NONE };
             let new: ProgressByLog = starts
                 .into_iter()
+                .map(|(log_id, start)| (log_id, kept.get(&log_id).map_or(start, |old| old.end.max(start))))
                 .map(|(log_id, start)| (log_id, Progress { stamp, leader_epoch: -1, ..Progress::at(start) }))
                 .collect();
             new.iter().for_each(|(log_id, progress)| write(turn, id, *log_id, Some(progress)));
