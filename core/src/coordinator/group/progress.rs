@@ -1,8 +1,8 @@
 //! Stores the [`Progress`] of share groups, for the leaders of their partitions and for administrators.
 //!
 //! A leader replaces a state only if it names that state's stamp. This one rule refuses a deposed leader, a late message, and a
-//! leader that has missed a reset of the offsets. For the same reason, a deletion of offsets leaves a state with a new stamp. Clients
-//! never see that state, and it goes with its topic or its group.
+//! leader that has missed a reset of the offsets. For the same reason, a deletion of offsets leaves a state with a new stamp.
+//! Clients never see that state, and it goes with its topic or its group.
 
 use super::groups::{Group, Groups};
 use super::{Answer, Turn, share};
