@@ -236,6 +236,8 @@ impl MetaMirror {
                         .map(|range| [&range[..8], &range[8..16]].map(|field| field.try_into().expect("eight bytes")))
                         .map(|[offset, index]| (Offset(i64::from_le_bytes(offset)), Index(u64::from_le_bytes(index))));
                     let number = long(65)?;
+                    // The snapshot replaces the entries that earlier truncations would drop.
+                    promised.truncations.retain(|(open, _)| *open > number);
                     // A checkpoint repeats the record.
                     let is_news = promised.install.as_ref().is_none_or(|(open, _)| *open != number);
                     promised.install = Some((number, bases.collect()));
