@@ -92,7 +92,9 @@ impl Watch {
         };
         // A compacted batch may get another replica's damage, which only the hash of the complete row shows.
         let must_stay = |piece: &Piece<'_>| {
-            piece.index.filter(|_| !self.is_written_off(log_id)).map_or(!piece.is_damaged(disk), is_committed)
+            // An index whose fsync has failed turns into zeros when it leaves the page cache.
+            let is_whole = !piece.is_damaged(disk) && piece.bytes.iter().any(|byte| *byte != 0);
+            piece.index.filter(|_| !self.is_written_off(log_id)).map_or(is_whole, is_committed)
         };
         let Some(piece) = pieces(disk, file).into_iter().filter(is_changed).find(must_stay) else { return Ok(()) };
         let rule = "A repair changes no committed batch";
