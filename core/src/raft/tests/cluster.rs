@@ -298,7 +298,7 @@ impl Cluster {
         }
     }
 
-    fn end_round(&mut self, number: usize) {
+    pub(super) fn end_round(&mut self, number: usize) {
         let now = self.now();
         loop {
             let mut out = Outputs::default();

@@ -317,13 +317,15 @@ fn open_operations_and_waiting_news_are_bounded() {
 fn with_commands(log_id: LogId) -> (Cluster, FileName, Vec<u8>, Vec<usize>) {
     let mut cluster = Cluster::filled(1, 3, 1 << 20);
     let commands = || (0..10).map(|n| Proposal::Command(vec![7; 200 - 10 * n].into())).collect();
-    assert!((0..3).any(|number| cluster.engine(number).propose(log_id, commands()).is_ok()));
+    let leader = (0..3).find(|number| cluster.engine(*number).propose(log_id, commands()).is_ok()).expect("a leader");
+    cluster.end_round(leader);
     cluster.drain();
     let is_it = |it: &&FileName| matches!(it, FileName::Segment { .. }) && it.log_id() == Some(log_id);
     let file = *cluster.disks[0].files.keys().filter(is_it).max().expect("a segment");
     let whole = cluster.disks[0].files[&file].data.clone();
     let at: Vec<usize> =
         core::iter::successors(Some(0), |at: &usize| Some(at + Batch::parse(&whole[*at..]).ok()?.length)).collect();
+    assert!(Batch::parse(&whole[at[at.len() - 11]..]).is_ok_and(|first| first.is_private), "the commands are on the disk");
     (cluster, file, whole, at[at.len() - 11..].to_vec())
 }
 
