@@ -278,6 +278,11 @@ impl LogScan {
         next.filter(is_exact).map_or(SpanEnd::NotBefore(Index(self.durable.0 + 1)), SpanEnd::At)
     }
 
+    /// The CRC of the entry before the damaged place. 0 if the scan has not read it.
+    pub(crate) fn crc_before(&self) -> u32 {
+        if self.last_crc.0 == self.log.last_index() { self.last_crc.1 } else { 0 }
+    }
+
     /// The entries of a donation that are proven to belong at the damaged place, and their file.
     pub(crate) fn prove(&self, span: &Span, own: &Bytes, parts: &[Part], donation: &Donation) -> Option<(FileName, Patch)> {
         let later = parts.iter().skip(1).find_map(|part| part.batch);
@@ -318,7 +323,7 @@ impl LogScan {
                 || self.log_id != LogId::CONTROLLER
                 || donation.follows(Donation::half(self.log.chain_at(self.log.last_index())))
         } else {
-            self.last_crc.0 != self.log.last_index() || donation.follows(self.last_crc.1)
+            donation.follows(self.crc_before())
         };
         if !follows || own.starts_with(&data) || donation.term_before != self.log.last_term() {
             return None;

@@ -5,11 +5,15 @@ use crate::ids::{Index, Offset, Term};
 use crate::log::batch::Batch;
 use crate::record::{BatchHeader, filler};
 use bytes::{Bytes, BytesMut};
+use core::ops::Range;
 
 /// Two copies of a row of the archive may differ in so many whole batches. The repair tries each choice between them.
 const CHOICES_MAX: u32 = 4;
 /// Two CRCs that differ in more bits are those of different batches, and not one CRC with damage.
 const FLIPS_MAX: u32 = 4;
+/// Where a batch's header has these fields.
+const OFFSET_AND_LENGTH: Range<usize> = 0..12;
+const CRC: Range<usize> = 17..21;
 
 /// Bytes to write over a part of a file.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -21,6 +25,12 @@ pub(crate) struct Patch {
 impl Patch {
     pub(crate) fn end(&self) -> u64 {
         self.position + self.data.len() as u64
+    }
+
+    /// The batches of a segment's patch, each with its position in the data.
+    fn batches(&self) -> impl Iterator<Item = (usize, Batch)> {
+        let batch_at = move |at: usize| Some((at, Batch::parse(self.data.get(at..)?).ok()?));
+        core::iter::successors(batch_at(0), move |(at, batch)| batch_at(at + batch.length))
     }
 }
 
@@ -52,7 +62,9 @@ impl Span {
         // Fillers never replace a whole batch.
         let fits = !has_filler || (at, next.offset) == (gap.bytes.end, gap.end.offset);
         let front = self.patch(gap.bytes.start, &run);
-        if fits && front.data != own[gap.bytes.start..at] {
+        // If no batch fits into the rest of the gap, one of the two replicas has a misdirected batch of another length.
+        let is_sliver = |rest: usize| (1..BatchHeader::SIZE).contains(&rest);
+        if fits && !is_sliver(gap.bytes.end.saturating_sub(at)) && front.data != own[gap.bytes.start..at] {
             return Some(front);
         }
         (run, at, next) = (Vec::new(), gap.bytes.end, gap.end);
@@ -66,7 +78,27 @@ impl Span {
             run.push(data);
         }
         run.reverse();
-        Some(self.patch(at, &run)).filter(|back| back.data != own[at..gap.bytes.end])
+        Some(self.patch(at, &run)).filter(|back| !is_sliver(at - gap.bytes.start) && back.data != own[at..gap.bytes.end])
+    }
+
+    /// Whether only the batch before the gap says where this patch begins. That batch may be a misdirected one of another length.
+    /// The remains of the first header confirm the position, and so does a batch that ends with the gap.
+    pub(crate) fn may_be_shifted(&self, own: &Bytes, gap: &Part, patch: &Patch) -> bool {
+        let old = &own[gap.bytes.clone()];
+        patch.position == self.position + gap.bytes.start as u64
+            && !old.is_empty()
+            && [OFFSET_AND_LENGTH, CRC].into_iter().all(|field| old.get(field.clone()) != patch.data.get(field))
+            && patch.batches().all(|(at, batch)| at + batch.length != old.len())
+    }
+
+    /// Whether a patch has records in whose place `own` has a header with the same offset, but another length and CRC. One of the
+    /// two batches belongs to another log.
+    pub(crate) fn has_other_records(&self, own: &Bytes, patch: &Patch) -> bool {
+        let own = usize::try_from(patch.position - self.position).ok().and_then(|at| own.get(at..)).unwrap_or_default();
+        patch.batches().filter(|(_, new)| !new.is_private && !new.is_filler).any(|(at, new)| {
+            Batch::parse(own.get(at..).unwrap_or_default())
+                .is_ok_and(|old| old.base_offset == new.base_offset && old.length != new.length && old.crc != new.crc)
+        })
     }
 
     /// Cuts a patch before its first private batch in whose place `own` has a header with quite another CRC. A misdirected write

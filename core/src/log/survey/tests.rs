@@ -172,6 +172,31 @@ fn a_damaged_batch_still_contradicts_another_one_by_its_crc() {
     assert_eq!(span.uncontradicted(&own, patch(&[misdirected])), None);
 }
 
+#[test]
+fn misdirected_records_of_another_length_shift_no_patch() {
+    let (_, span, whole, entries) = log_of(4);
+    let position = entries[..2].iter().map(|(_, data)| data.len() as u64).sum();
+    // The right batch has 24 bytes of records.
+    let [shorter, longer] = [20, 28].map(|bytes| patched(&whole, &Patch { position, data: records(2, 2, bytes) }));
+    assert_eq!(span.place(&shorter, &gaps(&span, &shorter)[0], &entries[..4]), None);
+    let gap = &gaps(&span, &longer)[0];
+    assert!(span.may_be_shifted(&longer, gap, &span.place(&longer, gap, &entries).expect("a patch")));
+    let zeroed = changed(&whole, |bytes| bytes[position as usize..][..100].fill(0));
+    let gap = &gaps(&span, &zeroed)[0];
+    assert!(!span.may_be_shifted(&zeroed, gap, &span.place(&zeroed, gap, &entries).expect("a patch")));
+}
+
+#[test]
+fn a_donors_misdirected_records_of_another_length_are_noticed() {
+    let (_, span, whole, entries) = log_of(4);
+    let bad = changed(&whole, |bytes| bytes[entries[0].1.len() + entries[1].1.len() + 65] ^= 1);
+    let place = |bytes| span.place(&bad, &gaps(&span, &bad)[0], &[(entries[2].0, records(2, 2, bytes))]);
+    assert_eq!(
+        [20, 24, 28].map(|bytes| place(bytes).map(|it| span.has_other_records(&bad, &it))),
+        [None, Some(false), Some(true)]
+    );
+}
+
 fn command(bytes: usize) -> Bytes {
     encode_private(PrivateKind::Command, Offset(0), Term(2), &vec![7; bytes])
 }

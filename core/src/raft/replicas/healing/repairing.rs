@@ -311,7 +311,7 @@ impl Replicas {
         let is_at_tail = self.held(log_id).is_some_and(|held| held.scan.is_at_tail());
         let is_choosy = !is_at_tail && since.is_none_or(|since| now.monotonic < since.plus_ms(PATIENCE_MS));
         let doubtful = || if waits { None } else { self.find_patch(log_id, &attempt, true, is_choosy) };
-        if let Some((file, patch)) = self.find_patch(log_id, &attempt, false, false).or_else(doubtful) {
+        if let Some((file, patch)) = self.find_patch(log_id, &attempt, false, is_choosy).or_else(doubtful) {
             // The patch of a missing file takes space.
             if log_id != LogId::CONTROLLER && patch.data.len() as u64 > self.disk.room.spare_bytes(log_id) {
                 self.repair_of(log_id).tries.entry(attempt.hole.key()).or_default().due = now.monotonic.plus_ms(PAUSE_MS.1);
@@ -352,7 +352,7 @@ impl Replicas {
         self.healing.wake(log_id);
     }
 
-    /// With `is_choosy`, it takes no private batch in whose place this replica still has the header of another one.
+    /// With `is_choosy`, it takes nothing from a damaged replica that this one's own bytes put in doubt.
     fn find_patch(&self, log_id: LogId, attempt: &Attempt, is_second_choice: bool, is_choosy: bool) -> Option<(FileName, Patch)> {
         let (span, own, parts) = attempt.read.as_ref()?;
         // Another replica may still have the records that one has given up. And commands have no offsets, so a damaged replica
@@ -368,24 +368,40 @@ impl Replicas {
         if is_second_choice && log_id == LogId::CONTROLLER && is_contradicted() {
             return None;
         }
-        let mut donations = attempt.said().filter(|(_, it)| is_doubtful(it) == is_second_choice).map(|(_, it)| &it.donation);
+        let mut answers = attempt.said().map(|(_, it)| it).filter(|it| is_doubtful(it) == is_second_choice);
         if span.is_archived() {
-            return donations.find_map(|donation| Some((span.file, span.merge(own, &donation.entries.first()?.1)?)));
+            return answers.find_map(|it| Some((span.file, span.merge(own, &it.donation.entries.first()?.1)?)));
         }
-        let choose = |patch: Patch| if is_choosy { span.uncontradicted(own, patch) } else { Some(patch) };
-        if let Some(held) = self.held(log_id).filter(|_| !is_passed(span)) {
-            let mut proven = donations.filter_map(|donation| held.scan.prove(span, own, parts, donation));
-            return proven.find_map(|(file, patch)| Some((file, if file == span.file { choose(patch)? } else { patch })));
+        let held = self.held(log_id).filter(|_| !is_passed(span));
+        let gap = if held.is_some() { parts.first() } else { attempt.gap() };
+        let before = gap.and_then(|gap| parts.iter().find(|part| part.bytes.end == gap.bytes.start)?.batch);
+        let crc_before = held.map_or(before.map_or(0, |batch| batch.own_crc()), |held| held.scan.crc_before());
+        let follows = |it: &Answer| it.donation.begins_segment || it.donation.follows(crc_before);
+        // The batch before the gap may be a misdirected one. In the controller's log, a donor waits until it can tell.
+        let doubts_start = log_id != LogId::CONTROLLER
+            && crc_before != 0
+            && (is_choosy || attempt.said().any(|(_, it)| it.is_sound && !follows(it)));
+        let may_be_shifted = |patch: &Patch| doubts_start && gap.is_some_and(|gap| span.may_be_shifted(own, gap, patch));
+        let choose = |it: &Answer, patch: Patch| {
+            let is_suspect =
+                it.donation.crc_before == 0 && may_be_shifted(&patch) || is_choosy && span.has_other_records(own, &patch);
+            if is_suspect && !it.is_sound {
+                return None;
+            }
+            if is_choosy && is_second_choice { span.uncontradicted(own, patch) } else { Some(patch) }
+        };
+        if let Some(held) = held {
+            return answers.find_map(|it| {
+                let (file, patch) = held.scan.prove(span, own, parts, &it.donation)?;
+                Some((file, if file == span.file { choose(it, patch)? } else { patch }))
+            });
         }
         let log = self.group(log_id).map(|group| group.log()).or_else(|| Some(self.held(log_id)?.scan.log()))?;
-        let gap = attempt.gap()?;
+        let gap = gap?;
         let in_memory = (gap.first.index.0..gap.end.index.0).map(Index).filter_map(|index| Some((index, log.entry(index)?)));
-        let before = parts.iter().find(|part| part.bytes.end == gap.bytes.start).and_then(|part| part.batch);
-        let mut donations = donations.filter(|donation| {
-            !gap.is_first_sure || donation.begins_segment || donation.follows(before.map_or(0, |batch| batch.own_crc()))
-        });
-        let patch = span.place(own, gap, &in_memory.collect::<Vec<_>>());
-        Some((span.file, patch.or_else(|| donations.find_map(|donation| choose(span.place(own, gap, &donation.entries)?)))?))
+        let mut answers = answers.filter(|it| !gap.is_first_sure || follows(it));
+        let patch = span.place(own, gap, &in_memory.collect::<Vec<_>>()).filter(|patch| !may_be_shifted(patch));
+        Some((span.file, patch.or_else(|| answers.find_map(|it| choose(it, span.place(own, gap, &it.donation.entries)?)))?))
     }
 
     pub(super) fn write_patch(&mut self, log_id: LogId, file: FileName, patch: Patch, out: &mut Outputs) {
