@@ -139,6 +139,9 @@ impl RaftGroup {
                 return true;
             }
             self.take_back(from, &message);
+            if kind == MessageType::MsgHeartbeatResponse {
+                self.age_snapshot_request(config, from);
+            }
         }
         let (is_rejected, index) = (message.reject, message.index);
         let is_accepted = self.node.raw().step(message).is_ok();

@@ -20,6 +20,8 @@ use raft::ProgressState;
 
 /// Milliseconds for which a replica takes no snapshot after a damaged one. Each further one doubles that, seven times at most.
 const REFUSAL_PAUSE_MS: u64 = 250;
+/// Milliseconds after which a leader drops a request for a snapshot. A follower that still wants one asks every second.
+const REQUEST_MS: u64 = 3_000;
 
 /// The state of a group that has to do with damage.
 #[derive(Debug, Default)]
@@ -32,6 +34,8 @@ pub(super) struct Mending {
     unsendable: Option<Index>,
     /// How many snapshots arrived damaged, and when the replica takes the next one.
     refusals: (u32, Instant),
+    /// Leader only: the followers that asked for a snapshot, and for how many milliseconds each has answered heartbeats since.
+    requests: Vec<(BrokerId, u64)>,
     findings: Vec<Finding>,
 }
 
@@ -120,6 +124,22 @@ impl RaftGroup {
         // The snapshot waits for the commit of all that the follower may have. If that did not come, the follower is needed for it.
         progress.pending_request_snapshot = if progress.pending_request_snapshot == 0 { last } else { 0 };
         self.lag.forget(follower);
+        let requests = &mut self.mending.get_or_insert_default().requests;
+        requests.retain(|(other, _)| *other != follower && self.members.get(*other).is_some());
+        requests.push((follower, 0));
+    }
+
+    /// A follower has answered a heartbeat. Drops its request for a snapshot if it has stopped asking, as after another repair.
+    /// Otherwise it would get no entries, and the snapshot could wait for ever for a commit that needs this follower.
+    pub(super) fn age_snapshot_request(&mut self, config: &ReplicasConfig, follower: BrokerId) {
+        let Some(mending) = &mut self.mending else { return };
+        let Some((_, age_ms)) = mending.requests.iter_mut().find(|(other, _)| *other == follower) else { return };
+        let Some(progress) = self.node.raw().raft.mut_prs().get_mut(follower.peer()) else { return };
+        *age_ms += config.raft.tick_ms * config.raft.heartbeat_ticks as u64;
+        if *age_ms > REQUEST_MS && progress.state != ProgressState::Snapshot {
+            progress.pending_request_snapshot = 0;
+            mending.requests.retain(|(other, _)| *other != follower);
+        }
     }
 
     /// Whether the replica still rests after a damaged snapshot.

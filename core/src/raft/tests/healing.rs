@@ -6,7 +6,9 @@ use crate::ids::LogId;
 use crate::limits::{HEALING_NEWS_MAX, HEALING_OPERATIONS_MAX};
 use crate::log::{Batch, Promises};
 use crate::mutant::Mutant;
-use crate::raft::{Damage, HEALING_LEVEL, HealingNews, Proposal, Replicas};
+use crate::raft::frame::FrameBuilder;
+use crate::raft::repair_message::RepairMessage;
+use crate::raft::{Damage, HEALING_LEVEL, HealingNews, MessageKind, Proposal, Replicas};
 use core::ops::Range;
 
 impl Cluster {
@@ -363,4 +365,23 @@ fn a_partition_takes_no_misdirected_command() {
     cluster.restart(0..3);
     cluster.pass(10_000);
     assert!(cluster.disks[1].files[&file].data.starts_with(&whole));
+}
+
+#[test]
+fn a_follower_that_stops_asking_for_a_snapshot_gets_entries_again() {
+    let mut cluster = Cluster::filled(1, 2, 1 << 20);
+    let leader = cluster.elect();
+    let (voters, term) = (cluster.group(leader).voters(), cluster.group(leader).term());
+    let (to, from) = (voters[leader], voters[1 - leader]);
+    cluster.cut_links.insert((to.0, from.0));
+    cluster.write(1);
+    let last = cluster.group(leader).log().last_index();
+    let mut frame = FrameBuilder::default();
+    frame.other(MessageKind::Repair.number(), RepairMessage::Renew.encode(GROUP));
+    cluster.deliver(from, to, frame.finish().concat().into());
+    cluster.cut_links.clear();
+    cluster.pass(1_000);
+    assert!(cluster.group(leader).log().settled() < last, "the follower gets no entries while its request holds");
+    cluster.pass(20_000);
+    assert_eq!((cluster.group(leader).term(), cluster.group(leader).log().settled()), (term, last));
 }
