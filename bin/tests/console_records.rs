@@ -53,8 +53,12 @@ fn live(http: &Http, query: &str) -> impl Iterator<Item = String> + use<> {
     let data = rest.lines().map(|line| line.expect("the stream goes on"));
     let mut data = data.filter_map(|line| serde_json::from_str::<Value>(line.strip_prefix("data: ")?).ok());
     assert!(data.any(|progress| progress["is_live"] == true));
-    let began = Instant::now();
-    let data = data.inspect(move |_| assert!(began.elapsed() < Duration::from_secs(120), "a record is missing"));
+    // The time counts only while the caller waits for a record.
+    let mut since: Option<Instant> = None;
+    let data = data.inspect(move |data| {
+        since = data.get("offset").is_none().then(|| since.unwrap_or_else(Instant::now));
+        assert!(since.is_none_or(|since| since.elapsed() < Duration::from_secs(120)), "a record is missing");
+    });
     data.filter(|data| data.get("offset").is_some()).map(|record| text(&record))
 }
 

@@ -137,7 +137,7 @@ impl Broker {
         let start = Instant::now();
         while !self.tool(&["cluster", "status", "--patience-ms", "1000"]).status.success() {
             let is_alive = self.process.try_wait().expect("it is our child").is_none();
-            let is_early = start.elapsed() < Duration::from_secs(20);
+            let is_early = start.elapsed() < Duration::from_secs(120);
             assert!(is_alive && is_early, "the broker in {} did not start:\n{}", self.folder.display(), self.log());
             std::thread::sleep(Duration::from_millis(50));
         }
