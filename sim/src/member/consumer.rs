@@ -72,8 +72,9 @@ impl Member {
     fn heartbeat_as(&mut self, shared: &Shared, epoch: i32) -> Option<Action> {
         let mut dice = if epoch < 0 { self.agenda.dice } else { self.agenda.background(Purpose::Heartbeat) };
         let (who, version, correlation) = (self.who, dice.version(self.plan.uses_regex.into(), 1), self.correlation());
-        // The coordinator has to repeat an assignment that the member did not get or could not use.
-        let has_missed = self.heard.is_none_or(|heard| heard.sent_at <= self.troubled_at);
+        // The coordinator has to repeat an assignment that the member did not get or could not use. A deposed coordinator
+        // answers with an error although its successor may still commit the assignment.
+        let has_missed = self.heard.is_none_or(|heard| heard.sent_at <= self.troubled_at.max(self.turned_away_at));
         let is_full = epoch == 0 || (epoch > 0 && (has_missed || dice.chance(1, 8)));
         let assignor = *["uniform", "range"].get(usize::from(dice.chance(1, 2))).expect("an index");
         let topics = self.plan.topics.iter().map(|topic| Text::from(shared.topics[*topic].name.as_str()));
