@@ -132,13 +132,14 @@ impl Span {
     fn choose(&self, own: &Bytes, other: &Bytes, choice: u32) -> (Bytes, u32) {
         let starts = |bytes| self.survey(bytes).into_iter().filter(|part| !part.is_gap()).map(|part| part.bytes.start);
         let (mut merged, mut choices, mut islands) = (BytesMut::from(&own[..]), 0, None);
-        // `agreed` follows the last batch that both copies have alike. Any later batch may have a moved offset.
-        let (mut at, mut next, mut agreed) = (0, self.first, self.first);
+        // `next` may come from a moved offset, even if both copies have it. `lowest` adds up only how many offsets the batches
+        // span, which their CRCs cover. So a batch that begins before `lowest` has certainly moved.
+        let (mut at, mut next, mut lowest) = (0, self.first, self.first);
         while at <= merged.len() && at < other.len() {
             let whole =
                 |bytes, after| self.batch_at(bytes, at, *self.terms.start()).filter(|it| self.continues(it, at, after, false));
             let its = whole(other, next);
-            let mine = whole(own, if its.is_some() { agreed } else { next });
+            let mine = whole(own, if its.is_some() { lowest } else { next });
             let (batch, is_other) = match (mine, its) {
                 (Some(mine), Some(its)) if mine != its && (!its.is_filler || choice == u32::MAX) => {
                     let is_other = choice.rotate_right(choices) & 1 == 1;
@@ -158,10 +159,12 @@ impl Span {
                 merged.resize(merged.len().max(end), 0);
                 merged[at..end].copy_from_slice(&other[at..end]);
             }
-            (at, next.offset) = (end, batch.end_offset);
-            if mine == its {
-                agreed = next;
+            // A batch whose CRC only one copy has may be a misdirected one.
+            let crc = at + CRC.start..at + CRC.end;
+            if !batch.is_filler && own.get(crc.clone()) == other.get(crc) {
+                lowest.offset.0 += batch.end_offset.0 - batch.base_offset.0;
             }
+            (at, next.offset) = (end, batch.end_offset);
         }
         (merged.freeze(), choices)
     }

@@ -156,6 +156,19 @@ fn a_moved_offset_does_not_make_a_repair_replace_the_whole_batch_after_it() {
     let own = changed(&whole, |bytes| (bytes[70], bytes[87]) = (!bytes[70], 40));
     let other = changed(&whole, |bytes| (bytes[70], bytes[167]) = (!bytes[70], 44));
     assert_eq!(span.merge(&own, &other), None);
+    // The third batch also stays if both copies have moved the second one alike.
+    assert_eq!(span.merge(&own, &changed(&other, |bytes| bytes[87] = 40)), None);
+}
+
+#[test]
+fn a_partial_repair_replaces_an_offset_that_leaves_no_room_for_the_batches_before_it() {
+    let whole = Bytes::from([0, 2, 4].map(|offset| records(offset, 2, 19)).concat());
+    let file = ArchivedFile::new(Offset(0), Index(9)).range.file(LogId(7));
+    let span = Span::unindexed(file, 0, 240, Border { index: Index(0), offset: Offset(0) }, Term(2)..=Term(2));
+    // Both copies lack the third batch.
+    let other = changed(&whole, |bytes| bytes[230] ^= 1);
+    let own = changed(&other, |bytes| bytes[87] = 1);
+    assert_eq!(patched(&own, &span.merge(&own, &other).expect("a patch")), other);
 }
 
 #[test]
