@@ -299,11 +299,12 @@ impl NodeMirror {
     /// A file is durable up to `end`. Returns the entries that became durable.
     pub(crate) fn synced(&mut self, file: FileName, end: u64) -> Option<(LogId, Index, Index)> {
         let (log_id, base, files) = self.files_of(file)?;
-        let segment = files.get_mut(&base)?;
+        let is_log = matches!(file, FileName::Segment { .. });
+        // The journal may still sync a segment that a snapshot has replaced, and a new segment may have the same base index.
+        let segment = files.get_mut(&base).filter(|segment| !is_log || segment.file == file)?;
         let before = segment.entries.partition_point(|e| e.end <= segment.durable);
         segment.durable = end;
         let after = segment.entries.partition_point(|e| e.end <= end);
-        let is_log = matches!(file, FileName::Segment { .. });
         (is_log && after > before).then(|| (log_id, Index(base + count(before)), Index(base + count(after) - 1)))
     }
 
@@ -434,5 +435,20 @@ pub(crate) mod tests {
         node.renamed(copy);
         assert_eq!(node.synced(old, 122), Some((LogId(3), Index(3), Index(3))));
         assert!(holds(&node, 3));
+    }
+
+    #[test]
+    fn the_sync_of_a_replaced_segment_does_not_count_for_a_new_one() {
+        let mut node = NodeMirror::default();
+        let copy = FileName::Copy { log_id: LogId(3), base_offset: Offset(5), base_index: Index(2) };
+        node.grown(copy, &[batch(5, 0, 3, 8), batch(8, 0, 2, 9)].concat());
+        node.synced(copy, 61);
+        node.installed(LogId(3), &[2]);
+        node.renamed(copy);
+        for end in [0, 122] {
+            assert_eq!(node.synced(segment(3, 2), end), None);
+            let log = node.log(LogId(3)).expect("made by its first file");
+            assert!(log.is_durable_through(Index(2)) && !log.is_durable_through(Index(3)), "after a sync up to {end}");
+        }
     }
 }
