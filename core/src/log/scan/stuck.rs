@@ -11,7 +11,7 @@ use super::repairs::Found;
 use super::{LogScan, Scanned};
 use crate::disk::FileName;
 use crate::ids::{Index, LogId, Offset, Term};
-use crate::log::batch::{Batch, compact_command};
+use crate::log::batch::{Batch, compact_command, start_command};
 use crate::log::replica_log::ReplicaLog;
 use crate::log::segment::Mark;
 use crate::log::survey::{Border, Part, Patch, Span, SpanEnd};
@@ -289,6 +289,8 @@ impl LogScan {
         let next_file = self.files.iter().map(|found| found.base_index).find(|base| *base > span.first.index);
         let end = next_file.into_iter().chain(self.truncate_from).min().unwrap_or(Index(u64::MAX));
         let is_last = later.is_none() && next_file.is_none();
+        let is_new_file = own.is_empty() && span.position > 0 && donation.begins_segment;
+        let (file, position) = if is_new_file { (self.next_segment(), 0) } else { (span.file, span.position) };
         let (mut data, mut proven, mut next, mut term) = (BytesMut::new(), 0, span.first, self.log.last_term());
         for (index, bytes) in &donation.entries {
             let fits = |batch: &Batch| (batch.base_offset, batch.length) == (next.offset, bytes.len()) && batch.term >= term;
@@ -298,9 +300,12 @@ impl LogScan {
             if *index != next.index || *index >= end || !is_durable && !is_in_file {
                 break;
             }
-            // A Compact entry begins a segment. Within one, the replica would skip its compaction.
-            let begins_file = at == 0 && (span.position == 0 || own.is_empty() && donation.begins_segment);
-            if batch.is_private && !begins_file && compact_command(bytes).is_some() {
+            // A Compact entry begins a segment. Within one, the replica would skip its compaction. A log start entry that
+            // deletes all records begins one too. Otherwise the replica would delete that entry together with the records.
+            let begins_file = at == 0 && position == 0;
+            let has_records = file.numbers().is_some_and(|(base_offset, _)| base_offset < next.offset);
+            let deletes_file = || has_records && start_command(bytes).is_some_and(|start| start.offset >= next.offset);
+            if batch.is_private && !begins_file && (compact_command(bytes).is_some() || deletes_file()) {
                 break;
             }
             let is_in_gap = parts.first().is_none_or(|gap| at + batch.length <= gap.bytes.end || later.is_none());
@@ -328,11 +333,9 @@ impl LogScan {
         if !follows || own.starts_with(&data) || donation.term_before != self.log.last_term() {
             return None;
         }
-        let is_new_file = own.is_empty() && span.position > 0 && donation.begins_segment;
         if is_new_file && (0..self.files.len()).any(|number| self.name(number) == self.next_segment()) {
             return None;
         }
-        let (file, position) = if is_new_file { (self.next_segment(), 0) } else { (span.file, span.position) };
         Some((file, Patch { position, data }))
     }
 
