@@ -385,3 +385,20 @@ fn a_follower_that_stops_asking_for_a_snapshot_gets_entries_again() {
     cluster.pass(20_000);
     assert_eq!((cluster.group(leader).term(), cluster.group(leader).log().settled()), (term, last));
 }
+
+#[test]
+fn no_repair_puts_a_log_start_entry_into_the_segment_that_it_deletes() {
+    let mut cluster = Cluster::filled(1, 3, 1 << 20);
+    let leader = cluster.elect();
+    let (follower, voters, end) = ((leader + 1) % 3, cluster.group(leader).voters(), cluster.group(leader).log().log_end());
+    cluster.cut_links.insert((voters[leader].0, voters[follower].0));
+    cluster.engine(leader).propose(GROUP, vec![Proposal::LogStart(end)]).expect("it leads");
+    cluster.end_round(leader);
+    cluster.drain();
+    cluster.spoil(follower, cluster.segments(follower)[0], |data| data.extend([0xff; 200]));
+    cluster.cut_links.clear();
+    cluster.restart(follower..follower + 1);
+    cluster.pass(6_000);
+    assert_eq!(cluster.group(follower).log().log_start(), end);
+    assert_eq!((cluster.segments(follower), cluster.content(follower)), (cluster.segments(leader), cluster.content(leader)));
+}
