@@ -18,6 +18,9 @@ use ottla_plan::{ClientKind, FaultKind, Plan, Setting};
 
 /// Microseconds between two looks at damaged disks.
 const LOOK_US: u64 = 250_000;
+/// After the faults, the operator restarts a broker at most so often for damage that its start has passed. If each start passes
+/// it again, further restarts would only interrupt the repair.
+const RESTARTS_MAX: u64 = 40;
 /// One process begins to copy the same file at most so often. Each pause after a damaged copy is twice as long.
 const COPIES_MAX: u64 = 12;
 /// One process fetches at most so many times its damaged files from each broker. It asks again while faults last.
@@ -34,6 +37,8 @@ pub(crate) struct Repairs {
     is_watching: bool,
     /// How often a copy of a file began, by broker and life.
     copies: SortedMap<(usize, u64, FileName), u64>,
+    /// The restarts that count for [`RESTARTS_MAX`], by broker.
+    restarts: SortedMap<usize, u64>,
 }
 
 impl Repairs {
@@ -68,10 +73,11 @@ impl Cluster {
                 self.fail(FailureKind::Liveness, "repair cost", what);
             }
             self.forget_missing(node);
+            let is_stranded = self.repairs.has_backups && self.hollow_logs(node).any(|log_id| !self.has_sound_majority(log_id));
+            let is_outdated = self.has_read_outdated_commands(node) && self.may_restart(node);
             // An open replica serves its other records, so the operator leaves it until the faults end.
             let is_urgent = |file: &FileName| !self.is_buggy || file.log_id().is_some_and(|log_id| !self.is_open(node, log_id));
-            let is_stranded = self.repairs.has_backups && self.hollow_logs(node).any(|log_id| !self.has_sound_majority(log_id));
-            if is_stranded || self.has_read_outdated_commands(node) || self.lost_files(node).iter().any(is_urgent) {
+            if is_stranded || is_outdated || self.lost_files(node).iter().any(is_urgent) {
                 self.end(node, CrashKind::Kill, None);
                 self.start(node);
             }
@@ -91,6 +97,13 @@ impl Cluster {
             let has_earlier = matches!(it.file, FileName::Segment { .. }) && self.disk(node).damaged_files().any(is_earlier);
             (has_earlier || self.disk(node).is_damaged(it.file, 0, read)) && !self.has_sound_majority(it.log_id)
         })
+    }
+
+    /// Counts one more restart, and returns whether it is within the limit.
+    fn may_restart(&mut self, node: usize) -> bool {
+        let restarts = self.repairs.restarts.entry(node).or_default();
+        *restarts += u64::from(!self.is_buggy);
+        *restarts <= RESTARTS_MAX
     }
 
     fn is_open(&self, node: usize, log_id: LogId) -> bool {
