@@ -203,6 +203,7 @@ impl NodeMirror {
         let mut copies = std::mem::take(&mut mirror.copies);
         copies.retain(|base, _| bases.contains(base));
         mirror.segments = copies;
+        mirror.start = bases.first().map_or(mirror.start, |first| mirror.start.min(Index(*first)));
         // A replica without a log learns its first offset here.
         if let Some(FileName::Segment { base_offset, .. } | FileName::Copy { base_offset, .. }) =
             mirror.segments.values().next().map(|segment| segment.file)
@@ -435,6 +436,18 @@ pub(crate) mod tests {
         node.renamed(copy);
         assert_eq!(node.synced(old, 122), Some((LogId(3), Index(3), Index(3))));
         assert!(holds(&node, 3));
+    }
+
+    #[test]
+    fn a_snapshot_may_begin_before_the_old_start() {
+        let mut node = NodeMirror::default();
+        let copy = FileName::Copy { log_id: LogId(3), base_offset: Offset(0), base_index: Index(4) };
+        node.grown(copy, &[batch(0, 0, 3, 8), batch(3, 0, 2, 9)].concat());
+        node.synced(copy, 122);
+        node.started(LogId(3), Index(5));
+        node.installed(LogId(3), &[4]);
+        assert_eq!(node.started(LogId(3), Index(4)), 0);
+        assert!(node.log(LogId(3)).is_some_and(|log| log.is_durable_through(Index(5))));
     }
 
     #[test]

@@ -223,7 +223,8 @@ impl MetaMirror {
                 let offset = i64::from_le_bytes(record.get(9..17)?.try_into().ok()?);
                 let (index, commit) = (Index(long(17)?), Index(long(49)?));
                 let promised = self.logs.entry(log_id).or_default();
-                promised.start = promised.start.max(index);
+                // A snapshot has the leader's segments, whose first one may begin before this replica's did.
+                promised.start = if is_newest && matches!(record[0], 8 | 16) { index } else { promised.start.max(index) };
                 promised.start_offset = promised.start_offset.max(Offset(offset));
                 promised.mark = promised.mark.max(commit);
                 promised.commit = promised.commit.max(commit);

@@ -219,8 +219,13 @@ impl Watch {
             let is_kept = after.is_none_or(|a| {
                 // A checkpoint leaves out a start at the first entry, which has index 2.
                 let is_emptied = a.is_forgetful && watched.given_up.contains_key(&log_id);
+                // The first segment of a snapshot may begin at an earlier entry.
+                let is_installed =
+                    a.install.is_some() && a.install != promised.install && a.start_offset >= promised.start_offset;
                 (a.term, a.vote.is_some()) >= (promised.term, promised.vote.is_some())
-                    && (is_emptied || (a.start.max(Index(2)), a.start_offset) >= (promised.start, promised.start_offset))
+                    && (is_emptied
+                        || is_installed
+                        || (a.start.max(Index(2)), a.start_offset) >= (promised.start, promised.start_offset))
             });
             if !is_kept {
                 return breach(
