@@ -278,11 +278,12 @@ impl MetaState {
             let is_asking = meta.promises == Promises::Unknown;
             let (label, members) = (meta.label.clone(), meta.members.clone());
             records.push(MetaRecord::Created { log_id, label, members, is_asking, term: Term::BIRTH });
-            if let Promises::Bounded(_) = meta.promises {
-                records.push(MetaRecord::Promises { log_id, promises: meta.promises });
-            }
             if !meta.born_with.is_empty() {
                 records.push(MetaRecord::Born { log_id, with: meta.born_with.clone() });
+            }
+            // A bound comes after the birth, because a birth makes the promises known.
+            if let Promises::Bounded(_) = meta.promises {
+                records.push(MetaRecord::Promises { log_id, promises: meta.promises });
             }
             records.push(MetaRecord::Vote { log_id, term: meta.term, vote: meta.vote });
             records.extend(

@@ -109,3 +109,15 @@ fn a_checkpoint_keeps_which_promises_are_known() {
     }
     assert_eq!(folded(&records).logs[&LOG].born_with, [(BrokerId(1), 55)]);
 }
+
+#[test]
+fn a_checkpoint_keeps_the_bound_of_a_founder_that_has_lost_the_end_of_its_log() {
+    let members = Members::first(&[BrokerId(0), BrokerId(1)]);
+    let promises = Promises::Bounded(crate::log::Position { term: Term(6), index: Index(28) });
+    let state = folded(&[
+        MetaRecord::Created { log_id: LOG, label: "orders-0".to_owned(), members, is_asking: true, term: Term::BIRTH },
+        MetaRecord::Born { log_id: LOG, with: vec![(BrokerId(1), 55)] },
+        MetaRecord::Promises { log_id: LOG, promises },
+    ]);
+    assert_eq!(folded(&state.checkpoint()).logs[&LOG].promises, promises);
+}

@@ -103,6 +103,8 @@ impl TermRepair {
             {
                 // The replica asks the other voters again what it may have acknowledged.
                 meta.promises = Promises::Unknown;
+                // The record of a birth would make the promises known again.
+                meta.born_with.clear();
             }
             replicas.push(RepairedTerm { log_id: *log_id, label: meta.label.clone(), from, to });
         }
