@@ -87,7 +87,12 @@ impl Member {
             None => {
                 // In a group with the consumer protocol, only heartbeats count.
                 if !is_late && self.classic.is_some() && self.migration.is_none() {
+                    let before = self.heard;
                     self.is_alive(shared, sent_at);
+                    // A commit for unknown topics alone does not reach the coordinator, so it proves no membership.
+                    if !codes.contains(&error::NONE) {
+                        self.heard = before;
+                    }
                 }
                 Ok(())
             }
