@@ -54,8 +54,11 @@ fn remove(group: &StreamsGroup, turn: &mut Turn<'_>, live: &mut Live, id: &Text,
         live.groups.remove(id);
         turn.timers.cancel(&Timer::StreamsDelay(id.clone()));
         turn.report(CoordinatorChange::Empty { group: id.clone() });
-    } else if let Some(live) = live.groups.get_mut(id).filter(|_| metadata.user_endpoint.is_some()) {
-        live.endpoints_changed();
+    } else if let Some(live) = live.groups.get_mut(id) {
+        live.confirmations.remove(member);
+        if metadata.user_endpoint.is_some() {
+            live.endpoints_changed();
+        }
     }
     Ok(())
 }

@@ -25,6 +25,17 @@ pub(super) struct LiveGroup {
     pub endpoint_epoch: i32,
     /// Until then, the heartbeats of members don't ask for the missing topics again.
     pub create_at: Instant,
+    /// The members that have confirmed their tasks since the last answer with tasks. An entry ends with its member.
+    pub confirmations: SortedMap<Text, Confirmation>,
+}
+
+/// A member has reported exactly its assigned tasks, in its present epoch.
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub(super) enum Confirmation {
+    /// It has reported no other tasks since then.
+    Holds,
+    /// Its last heartbeat has reported other tasks.
+    Withdrawn,
 }
 
 impl Live {

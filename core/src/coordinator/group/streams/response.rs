@@ -1,9 +1,12 @@
 //! [`StreamsAnswer`]: a member's tasks, the statuses of its group, and the endpoints for interactive queries.
 //!
-//! Kafka sends a member its tasks only when they change, so a member whose answer got lost never starts them. Ottla also sends them
-//! when the member reports other tasks than it should have. Clients report their tasks after each failed heartbeat.
+//! Kafka sends a member its tasks only when they change, so a member whose answer got lost never starts them. Ottla repeats them
+//! to a member that reports other tasks and has not confirmed its own. Clients report their tasks once after each failed heartbeat.
+//!
+//! A member that has confirmed its tasks knows them, so its report of other tasks gets Kafka's answer. But a client can confirm
+//! tasks while it still works toward an older assignment. So its next heartbeat gets the tasks, unless it reports them again.
 
-use super::live::LiveGroup;
+use super::live::{Confirmation, LiveGroup};
 use super::member::Assignment;
 use super::sizing::{StatusCode, partitions_of};
 use super::task::{Role, by_subtopology, list_tasks};
@@ -54,7 +57,7 @@ impl Update<'_> {
             live.stopped_by.get_or_insert_with(|| request.member_id.clone());
         }
         let has_news = request.member_epoch == 0 || self.next.is_some() && !tasks().eq(self.before().assigned.keys());
-        let is_behind = self.owned.as_ref().is_some_and(|owned| !tasks().eq(owned));
+        let is_behind = self.track_confirmation(live, has_news);
         let shows_tasks = has_news || is_behind && !context.mutant.is(Mutant::LostTasksNotRepeated);
         let moves_endpoint =
             self.metadata.user_endpoint.is_some() && (has_news || self.member_has_changed() || self.topics_have_changed());
@@ -75,6 +78,24 @@ impl Update<'_> {
             ..Response::default()
         };
         StreamsAnswer { response, missing_topics: self.topics_to_create(context, live) }
+    }
+
+    /// Notes whether the member has confirmed its tasks. Returns whether the answer must repeat them.
+    fn track_confirmation(&self, live: &mut LiveGroup, has_news: bool) -> bool {
+        let (member, current) = (&self.request.member_id, self.after());
+        let before = live.confirmations.remove(member);
+        if has_news {
+            return false;
+        }
+        let agrees = self.owned.as_ref().map(|owned| current.assigned.keys().eq(owned));
+        let after = match (agrees, before) {
+            (Some(true), _) => (self.request.member_epoch == current.epoch).then_some(Confirmation::Holds),
+            (Some(false), Some(Confirmation::Holds)) => Some(Confirmation::Withdrawn),
+            (Some(false), _) | (None, Some(Confirmation::Withdrawn)) => return true,
+            (None, _) => before,
+        };
+        live.confirmations.extend(after.map(|confirmation| (member.clone(), confirmation)));
+        false
     }
 
     /// A member that joins always asks for the missing topics: it may have rights that the others lack.

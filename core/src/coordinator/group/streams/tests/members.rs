@@ -28,6 +28,32 @@ fn a_task_moves_after_its_owner_has_given_it_up_or_is_too_late() {
 }
 
 #[test]
+fn a_member_gets_new_tasks_again_until_it_confirms_them() {
+    let rig = &mut rig(2);
+    for request in [join("a"), join("b"), beat("a", 2), report("a", 2, &[0]), report("b", 3, &[1]), report("a", 3, &[0])] {
+        told(rig, request);
+    }
+    send(rig, beat("b", -1));
+    for request in [beat("a", 3), report("a", 3, &[0]), report("a", 3, &[0])] {
+        assert_eq!(told(rig, request), (4, Some(vec![0, 1])));
+    }
+    assert_eq!(told(rig, report("a", 4, &[0, 1])), (4, None));
+}
+
+#[test]
+fn a_member_that_drops_confirmed_tasks_gets_them_with_its_next_heartbeat() {
+    for (next, repeats) in [(beat("a", 2), true), (report("a", 2, &[]), true), (report("a", 2, &[0, 1]), false)] {
+        let rig = &mut rig(2);
+        send(rig, join("a"));
+        for request in [report("a", 2, &[0, 1]), beat("a", 2), report("a", 2, &[])] {
+            assert_eq!(told(rig, request), (2, None));
+        }
+        assert_eq!(told(rig, next), (2, repeats.then(|| vec![0, 1])));
+        assert_eq!(told(rig, beat("a", 2)), (2, None));
+    }
+}
+
+#[test]
 fn the_first_members_share_one_assignment() {
     let rig = &mut rig(2);
     rig.world.set("g", "streams.initial.rebalance.delay.ms", "3000");
