@@ -77,6 +77,16 @@ fn a_topology_that_is_too_large_or_ambiguous_is_refused() {
 }
 
 #[test]
+fn a_bad_copartition_index_gets_kafkas_code_and_a_message() {
+    for (source_topics, repartition_source_topics) in [(vec![1], vec![]), (vec![-1], vec![]), (vec![0], vec![0])] {
+        let copartition_groups = vec![CopartitionGroups { source_topics, repartition_source_topics, ..Default::default() }];
+        let answer = send(&mut rig(1), join_with("a", vec![Subtopologies { copartition_groups, ..counter() }])).response;
+        assert_eq!(answer.error_code, ErrorCode::UnknownServerError.code());
+        assert!(answer.error_message.is_some_and(|text| text.contains("copartition group")));
+    }
+}
+
+#[test]
 fn a_group_asks_for_its_topics_only_now_and_then() {
     let rig = &mut rig(1);
     rig.world.delete_topic(rig.world.topic_id("c"));
