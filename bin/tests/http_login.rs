@@ -56,7 +56,7 @@ fn metrics_need_a_login_over_tls_and_health_does_not() {
     );
 }
 
-/// CVE-2026-82266: a default start must not offer HTTP to other machines. Another test's broker may hold the default port.
+/// CVE-2026-82266: a default start must not offer HTTP to other machines. The log names the default address, also if it is taken.
 #[test]
 fn a_default_start_offers_http_on_loopback_only() {
     let broker = Broker::start("http-default");

@@ -132,8 +132,7 @@ fn an_address_that_was_asked_for_must_work_and_the_default_need_not() {
         "{said}"
     );
     let _ = std::fs::remove_dir_all(&folder);
-    // Whoever holds the default's port, a broker starts.
-    let _holder = std::net::TcpListener::bind("127.0.0.1:9404");
+    // The default's port is taken for every broker of these tests: see `without_settings`.
     let broker = Broker::start("default");
     assert!(broker.log().contains("/health, because it can't listen on 127.0.0.1:9404"), "{}", broker.log());
 }

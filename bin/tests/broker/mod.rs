@@ -253,13 +253,24 @@ pub fn ottla() -> Command {
     command
 }
 
-/// Removes the environment variables that a broker or a tool reads as settings.
+/// Removes the environment variables that a broker or a tool reads as settings, and keeps the default port of the metrics from it.
 pub fn without_settings(command: &mut Command) {
+    hold_default_metrics_port();
     for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("KAFKA_") || name == "CLUSTER_ID")
     {
         command.env_remove(name);
     }
     command.env_remove("OTTLA_CLIENT_CONFIG").env_remove("OTTLA_REGISTRY");
+}
+
+/// Holds the port until all tests have ended, so that each of their brokers finds it taken. While another program has the port,
+/// each call tries again.
+fn hold_default_metrics_port() {
+    static HOLDER: Mutex<Option<TcpListener>> = Mutex::new(None);
+    let mut holder = HOLDER.lock().expect("no holder panics");
+    if holder.is_none() {
+        *holder = TcpListener::bind("127.0.0.1:9404").ok();
+    }
 }
 
 /// A folder of this name for this run. A second test that uses the name always fails, not only when both run at the same time.
