@@ -2,10 +2,9 @@
 //! The web console must then turn the cluster's events back into a plan.
 
 use crate::broker::http::Http;
-use crate::broker::{Process, folder, ottla};
+use crate::broker::{Process, folder, is_free, ottla};
 use crate::console_api::until;
 use std::io::{BufRead, BufReader, Lines};
-use std::net::TcpListener;
 use std::path::PathBuf;
 use std::process::{ChildStdout, Output, Stdio};
 use std::sync::atomic::{AtomicU16, Ordering};
@@ -24,9 +23,9 @@ impl Dev {
     fn start(name: &str, plan: &str) -> Dev {
         // These ports are below those of `free_port`, because `ottla dev` takes three more for each broker.
         static GIVEN: AtomicU16 = AtomicU16::new(0);
-        let is_free = |port: &u16| (0..4).all(|a| (0..3).all(|b| TcpListener::bind(("127.0.0.1", port + 100 * a + b)).is_ok()));
+        let are_free = |port: &u16| (0..4).all(|a| (0..3).all(|b| is_free(port + 100 * a + b)));
         let first = 6_000 + 10 * GIVEN.fetch_add(1, Ordering::Relaxed);
-        let port = (first..8_000).step_by(400).find(is_free).expect("loopback has free ports");
+        let port = (first..8_000).step_by(400).find(are_free).expect("loopback has free ports");
         let folder = folder(name);
         std::fs::write(folder.join("my.plan"), format!("ottla-plan 1\n{plan}\n")).expect("the folder is writable");
         let mut command = ottla();

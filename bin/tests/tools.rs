@@ -1,6 +1,6 @@
 //! Tests Ottla's command line tools against a broker. The tools and the broker run as separate processes, as they do for users.
 
-use crate::broker::{Broker, OTTLA, folder, free_port, ottla};
+use crate::broker::{Broker, OTTLA, folder, free_port, is_free_for_dev, ottla};
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Command, Stdio};
 
@@ -197,7 +197,7 @@ fn a_configuration_is_checked_and_printed_without_a_broker() {
 #[test]
 fn dev_keeps_the_environment_from_its_brokers() {
     let folder = folder("dev");
-    let port = free_port();
+    let port = (5_000..5_100).find(|port| is_free_for_dev(*port)).expect("loopback has free ports");
     let mut dev = ottla()
         .args(["dev", "--nodes", "1", "--port", &port.to_string(), "--data"])
         .arg(folder.join("data"))

@@ -6,7 +6,7 @@ pub mod http;
 
 use std::collections::BTreeMap;
 use std::io::Write;
-use std::net::TcpListener;
+use std::net::{Ipv4Addr, TcpListener};
 use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
 use std::sync::Mutex;
@@ -286,6 +286,20 @@ pub fn folder(name: &str) -> PathBuf {
     folder
 }
 
+/// Whether a server could listen on this port. The probe does not listen itself: a child that another thread is starting has a copy
+/// of each socket for a moment, and the copy of a listener would keep the port taken.
+pub fn is_free(port: u16) -> bool {
+    let probe = tokio::net::TcpSocket::new_v4().expect("a socket");
+    probe.set_reuseaddr(true).expect("a socket");
+    probe.bind((Ipv4Addr::LOCALHOST, port).into()).is_ok()
+}
+
+/// Whether all ports of `ottla dev --nodes 1 --port PORT` are free. [`free_port`] would give the further ones to other tests, so
+/// each caller searches a range of its own below 10,000.
+pub fn is_free_for_dev(port: u16) -> bool {
+    (0..6).all(|step| is_free(port + 100 * step))
+}
+
 /// A port that is free at this moment and that no other test of this run is given. It is below those that the kernel gives to connections, so
 /// that none of these takes it before a broker does.
 pub fn free_port() -> u16 {
@@ -298,7 +312,7 @@ pub fn free_port() -> u16 {
         let number = GIVEN.fetch_add(1, Ordering::Relaxed);
         assert!(number < COUNT, "loopback has free ports");
         let port = u16::try_from(FIRST + start.wrapping_add(number) % COUNT).expect("below 30,000");
-        if TcpListener::bind(("127.0.0.1", port)).is_ok() {
+        if is_free(port) {
             return port;
         }
     }

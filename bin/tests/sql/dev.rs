@@ -1,7 +1,7 @@
 //! The SQL server of `ottla dev`.
 
 use super::{Api, eventually};
-use crate::broker::{Process, folder, ottla};
+use crate::broker::{Process, folder, is_free_for_dev, ottla};
 use serde_json::json;
 use std::io::{BufRead, BufReader};
 use std::net::TcpListener;
@@ -9,9 +9,7 @@ use std::process::Stdio;
 
 #[test]
 fn dev_counts_in_windows_although_the_port_is_busy_and_its_server_ends_with_it() {
-    // These ports are below those of other tests, because `ottla dev` takes five more.
-    let is_free = |port: &u16| (0..6).all(|step| TcpListener::bind(("127.0.0.1", port + 100 * step)).is_ok());
-    let port = (4_000..4_100).find(is_free).expect("loopback has free ports");
+    let port = (4_000..4_100).find(|port| is_free_for_dev(*port)).expect("loopback has free ports");
     let (folder, busy) = (folder("sql-dev"), TcpListener::bind("127.0.0.1:0").expect("a free port"));
     let mut command = ottla();
     command
@@ -42,6 +40,6 @@ fn dev_counts_in_windows_although_the_port_is_busy_and_its_server_ends_with_it()
     super::refused(&api.ksql(other), 40001, "not compatible");
 
     drop(dev);
-    eventually(true, || is_free(&port) && TcpListener::bind(&api.0.address).is_ok());
+    eventually(true, || is_free_for_dev(port) && TcpListener::bind(&api.0.address).is_ok());
     let _ = std::fs::remove_dir_all(folder);
 }
