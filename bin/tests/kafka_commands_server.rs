@@ -13,7 +13,9 @@ impl Home {
     fn new() -> Home {
         let home = Home(folder("kafka-server"));
         let program = home.0.join("ottla");
-        std::fs::hard_link(OTTLA, &program).or_else(|_| std::fs::copy(OTTLA, &program).map(drop)).expect("writable");
+        // Another process writes the copy: a child of another test would inherit the open file, and the program could not start.
+        let copy = || Command::new("cp").arg(OTTLA).arg(&program).status().is_ok_and(|status| status.success());
+        assert!(std::fs::hard_link(OTTLA, &program).is_ok() || copy(), "the temporary folder is writable");
         home
     }
 
