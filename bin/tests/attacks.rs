@@ -5,6 +5,7 @@
 
 use crate::broker::Broker;
 use crate::client::{Client, PATIENCE, framed, sized};
+use crate::tls::logs;
 use bytes::Bytes;
 use ottla_core::protocol::messages::api_versions::ApiVersionsRequest;
 use ottla_core::protocol::messages::fetch::{self, FetchRequest};
@@ -248,7 +249,7 @@ fn a_flood_of_half_open_connections_does_not_lock_out_clients() {
     while try_greet(&broker).is_none() {
         assert!(start.elapsed() < PATIENCE, "there is room again");
     }
-    assert!(broker.log().contains("too many connections"), "the operator is told");
+    logs(&broker, "too many connections");
 }
 
 #[test]

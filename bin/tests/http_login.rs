@@ -2,6 +2,7 @@
 
 use crate::broker::{Broker, folder, free_port};
 use crate::secured::{Secured, provider};
+use crate::tls::logs;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
@@ -60,6 +61,7 @@ fn metrics_need_a_login_over_tls_and_health_does_not() {
 #[test]
 fn a_default_start_offers_http_on_loopback_only() {
     let broker = Broker::start("http-default");
+    logs(&broker, "ready: the broker accepts connections");
     let (log, addresses) = (broker.log(), broker.listening());
     assert!(log.contains("http://127.0.0.1:9404/metrics") || log.contains("can't listen on 127.0.0.1:9404"), "{log}");
     assert!(addresses.len() >= 2 && addresses.iter().all(|address| address.starts_with("0100007F:")), "{addresses:?}");

@@ -1,6 +1,7 @@
 //! Tests the metrics and health pages of a broker process over HTTP, as Prometheus or a container probe requests them.
 
 use crate::broker::{Broker, folder, free_port, ottla};
+use crate::tls::logs;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::time::{Duration, Instant};
@@ -134,5 +135,5 @@ fn an_address_that_was_asked_for_must_work_and_the_default_need_not() {
     let _ = std::fs::remove_dir_all(&folder);
     // The default's port is taken for every broker of these tests: see `without_settings`.
     let broker = Broker::start("default");
-    assert!(broker.log().contains("/health, because it can't listen on 127.0.0.1:9404"), "{}", broker.log());
+    logs(&broker, "/health, because it can't listen on 127.0.0.1:9404");
 }

@@ -4,6 +4,7 @@
 use crate::broker::http::{Answer, Http};
 use crate::broker::{Broker, folder, free_port};
 use crate::secured::Secured;
+use crate::tls::eventually;
 use base64::Engine;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -90,7 +91,7 @@ fn a_topic_with_validation_takes_only_the_ids_of_its_subject() {
     refuses(&broker, b"\0\0\0\0\x02a", "schema id 2");
     refuses(&broker, b"text", "does not begin with a schema id");
     let line = "the broker refuses a batch without a registered schema";
-    assert!(broker.log().lines().any(|it| it.contains(line) && it.contains("orders")), "{}", broker.log());
+    eventually(|| broker.log(), || broker.log().lines().any(|it| it.contains(line) && it.contains("orders")));
     let any_subject = "confluent.value.subject.name.strategy=io.confluent.kafka.serializers.subject.RecordNameStrategy";
     broker.print(&["config", "set", "--topic", "orders", any_subject]);
     assert_eq!(produce(&broker, "orders", b"\0\0\0\0\x02a"), None);

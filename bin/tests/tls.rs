@@ -22,7 +22,8 @@ pub fn eventually(what: impl Fn() -> String, mut holds: impl FnMut() -> bool) {
     }
 }
 
-fn logs(broker: &Broker, part: &str) {
+/// Waits for this text in the log, which another thread of the broker writes.
+pub fn logs(broker: &Broker, part: &str) {
     eventually(|| format!("no {part:?} in {}", broker.log()), || broker.log().contains(part));
 }
 

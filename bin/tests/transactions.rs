@@ -3,6 +3,7 @@
 
 use crate::broker::{Broker, Process, ottla};
 use crate::client::Client;
+use crate::tls::logs;
 use ottla_core::protocol::messages::produce::{ProduceRequest, request};
 use ottla_core::record::BatchBuilder;
 use serde_json::Value;
@@ -64,7 +65,7 @@ fn the_log_reports_a_transaction_that_an_operator_aborts() {
     let (broker, _producer) = open_transaction("transactions-force");
     kafka_transactions(&broker, &["forceTerminateTransaction", "--transactionalId", "billing"]);
     wait_for(&broker, "Empty");
-    assert!(broker.log().contains("aborted the transaction of billing: "), "{}", broker.log());
+    logs(&broker, "aborted the transaction of billing: ");
 }
 
 #[test]
