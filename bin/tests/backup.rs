@@ -30,7 +30,12 @@ pub fn connect(broker: &Broker) -> Client {
 /// Writes the lines to each of these topics, and creates those that are missing.
 pub fn produce(broker: &Broker, topics: &str, lines: &str) {
     for topic in words(topics) {
-        connect(broker).create_if_missing(topic).unwrap();
+        // The broker answers before it has created the topic, and a producer soon gives up on an unknown one.
+        let mut client = connect(broker);
+        wait_until("the topic", || {
+            client.create_if_missing(topic).unwrap();
+            client.partitions(topic).is_ok()
+        });
         broker.feed(&["produce", topic], lines);
     }
 }

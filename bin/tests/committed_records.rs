@@ -9,6 +9,11 @@ fn consumed(broker: &Broker, isolation: &str) -> String {
     broker.print(&["consume", "orders", "--isolation", isolation, "--timeout-ms", "1000"])
 }
 
+/// Waits for so many committed records. The broker confirms a commit before it has written the markers.
+fn await_committed(broker: &Broker, count: &str) {
+    broker.print(&["consume", "orders", "--isolation", "read_committed", "--max-messages", count, "--timeout-ms", "60000"]);
+}
+
 #[test]
 fn consumers_see_all_lines_of_an_import_or_none() {
     let broker = Broker::start("transactions-import");
@@ -21,6 +26,7 @@ fn consumers_see_all_lines_of_an_import_or_none() {
     assert_eq!(consumed(&broker, "read_uncommitted"), "a\nb\n");
     assert_eq!(consumed(&broker, "read_committed"), "");
     broker.feed(&[&import[..], &["--transaction-records", "2"]].concat(), "c\nd\ne\n");
+    await_committed(&broker, "3");
     assert_eq!(consumed(&broker, "read_committed"), "c\nd\ne\n");
 }
 
@@ -35,6 +41,7 @@ fn the_performance_test_writes_in_transactions() {
     // A slow machine also prints the rates so far.
     let total = printed.lines().last().unwrap_or_default();
     assert!(total.starts_with("500 records sent, "), "{printed}{}", String::from_utf8_lossy(&output.stderr));
+    await_committed(&broker, "500");
     let read = broker.print(&["consume", "orders", "--isolation", "read_committed", "--timeout-ms", "1000"]);
     assert_eq!(read.lines().count(), 500);
 }

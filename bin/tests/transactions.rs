@@ -49,6 +49,8 @@ fn open_transaction(name: &str) -> (Broker, Process) {
     let input = producer.0.stdin.as_mut().expect("it was piped");
     input.write_all(b"one\n").expect("the producer reads");
     wait_for(&broker, "Ongoing");
+    // The coordinator knows the transaction before the partition has its record.
+    broker.print(&["consume", "orders", "--isolation", "read_uncommitted", "--max-messages", "1", "--timeout-ms", "60000"]);
     (broker, producer)
 }
 
