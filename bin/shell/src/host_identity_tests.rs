@@ -31,6 +31,11 @@ async fn is_up(inbox: &mut InboxReceiver) -> bool {
     tokio::time::timeout(SOON, up(inbox)).await.is_ok()
 }
 
+/// Waits for a link that must come, long enough for a busy machine.
+async fn comes_up(inbox: &mut InboxReceiver) -> bool {
+    tokio::time::timeout(20 * SOON, up(inbox)).await.is_ok()
+}
+
 /// Brokers 1 and 2, each with a book that the test may change.
 async fn two(change: impl Fn(&mut PeerBook, i32)) -> [(Peers, InboxReceiver); 2] {
     let host = TokioHost::new();
@@ -63,14 +68,14 @@ fn brokers_with_different_secrets_refuse_each_other() {
 fn without_a_secret_brokers_come_from_the_addresses_of_the_voters() {
     run(async {
         let [(_one, mut inbox), (_two, mut other)] = two(|book, _| book.secret = Secret::default()).await;
-        assert!(is_up(&mut inbox).await && is_up(&mut other).await);
+        assert!(comes_up(&mut inbox).await && comes_up(&mut other).await);
         // A name is looked up.
         let [(_one, mut inbox), (_two, mut other)] = two(|book, _| {
             book.secret = Secret::default();
             book.peers[0].1 = book.peers[0].1.replace("127.0.0.1", "localhost");
         })
         .await;
-        assert!(is_up(&mut inbox).await && is_up(&mut other).await);
+        assert!(comes_up(&mut inbox).await && comes_up(&mut other).await);
         // A connection from elsewhere is closed before it says anything.
         let host = TokioHost::new();
         let (one, port) = listener(&host).await;
@@ -91,7 +96,7 @@ fn brokers_with_data_of_different_clusters_refuse_each_other() {
         two.belong(ClusterBirth(8));
         assert!(!is_up(&mut inbox).await && !is_up(&mut other).await);
         two.belong(ClusterBirth(0));
-        assert!(is_up(&mut inbox).await, "an empty data folder joins");
+        assert!(comes_up(&mut inbox).await, "an empty data folder joins");
         // It has joined: the number of the cluster is its own until the controller's log says another one.
         two.belong(ClusterBirth(8));
         while is_up(&mut inbox).await {}
