@@ -11,11 +11,12 @@ use crate::ids::LogId;
 use crate::protocol::messages::describe_share_group_offsets::{Request, Response, request, response};
 use crate::protocol::{ErrorCode, Uuid};
 use crate::security::{Operation, ResourceType};
-use crate::share::Standing;
+use crate::share::{Progress, Standing};
 use crate::sorted::SortedMap;
 
-/// Ottla's extension for its console. If a DescribeShareGroupOffsets request also names this group, each partition with a start
-/// offset has a message such as `locked=3 dead=7`. The response has no entry for this group.
+/// Ottla's extension for its own tools. If a DescribeShareGroupOffsets request also names this group, the start offsets are exact,
+/// and each has a message such as `locked=3 dead=7`. Otherwise they are one acknowledgement behind, as in Kafka. The response has
+/// no entry for this group.
 pub const SHARE_COUNTS: &str = "__ottla_counts";
 
 /// A response that lacks the lags.
@@ -60,12 +61,11 @@ impl OffsetsReport {
             match answer.map(expect::<ProgressByLog>) {
                 Ok(states) => {
                     let topics = asked.topics.clone().unwrap_or_else(|| all_topics(view, &states));
-                    group.topics = topics.into_iter().enumerate().map(|topic| report.topic(view, topic, &states)).collect();
+                    group.topics =
+                        topics.into_iter().enumerate().map(|topic| report.topic(view, topic, &states, has_counts)).collect();
                 }
                 Err(error) => group.error_code = error.code(),
             }
-            let partitions = group.topics.iter_mut().flat_map(|topic| &mut topic.partitions);
-            partitions.filter(|one| one.error_code == 0 && !has_counts).for_each(|one| one.error_message = None);
             report.response.groups.push(group);
         }
         report
@@ -76,18 +76,20 @@ impl OffsetsReport {
         view: &View<'_>,
         (position, asked): (usize, request::Topics),
         states: &ProgressByLog,
+        has_counts: bool,
     ) -> response::Topics {
         let topic = view.topic(TopicKey::Name(&asked.topic_name));
         let (error_code, error_message) = outcome(topic.err().filter(|error| *error == ErrorCode::TopicAuthorizationFailed));
         let unknown = response::Partitions { start_offset: -1, error_code, error_message, ..Default::default() };
+        let start = |progress: &Progress| progress.late_start.filter(|_| !has_counts).unwrap_or_else(|| progress.start());
         let (mut partitions, mut seen) = (Vec::new(), crate::sorted::SortedSet::new());
         for partition_index in asked.partitions.into_iter().filter(|number| seen.insert(*number)) {
             let mut entry = response::Partitions { partition_index, ..unknown.clone() };
             let stored = topic.ok().and_then(|topic| states.get_key_value(&topic.partition(partition_index)?.log_id));
-            if let Some((log_id, progress)) = stored.filter(|(_, progress)| progress.end != -1) {
-                (entry.start_offset, entry.leader_epoch) = (progress.start(), progress.leader_epoch.max(0));
+            if let Some((log_id, progress)) = stored.filter(|(_, progress)| start(progress) != -1) {
+                (entry.start_offset, entry.leader_epoch) = (start(progress), progress.leader_epoch.max(0));
                 let locked = progress.count(|standing| standing == Standing::Locked);
-                entry.error_message = Some(format!("locked={locked} dead={}", progress.dead).into());
+                entry.error_message = has_counts.then(|| format!("locked={locked} dead={}", progress.dead).into());
                 let place = [self.response.groups.len(), position, partitions.len()];
                 let lag = OpenLag {
                     place,

@@ -114,7 +114,7 @@ impl Window {
                 Some(_) | None => unfinished.push(Unfinished { offsets: *first..span.end, count: span.count, standing }),
             }
         }
-        Progress { stamp: 0, leader_epoch, end: self.end, dead: self.dead_total, unfinished }
+        Progress { stamp: 0, leader_epoch, end: self.end, dead: self.dead_total, unfinished, late_start: None }
     }
 
     pub(crate) fn revision(&self) -> u64 {

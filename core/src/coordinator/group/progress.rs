@@ -43,14 +43,26 @@ const DELETED: i32 = -2;
 
 static NONE: ProgressByLog = ProgressByLog::new();
 
-pub(super) fn decide(groups: &Groups, turn: &mut Turn<'_>, caller: Caller, question: ProgressQuestion) {
-    match act(groups, turn, &question.group, question.action) {
+pub(super) fn decide(
+    groups: &Groups,
+    turn: &mut Turn<'_>,
+    late: &mut share::LateStarts,
+    caller: Caller,
+    question: ProgressQuestion,
+) {
+    match act(groups, turn, late, &question.group, question.action) {
         Ok(states) => turn.answer(caller, Answer::Progress(states)),
         Err(error) => turn.refuse(caller, error),
     }
 }
 
-fn act(groups: &Groups, turn: &mut Turn<'_>, id: &Text, action: ProgressAction) -> Result<ProgressByLog, ErrorCode> {
+fn act(
+    groups: &Groups,
+    turn: &mut Turn<'_>,
+    late: &mut share::LateStarts,
+    id: &Text,
+    action: ProgressAction,
+) -> Result<ProgressByLog, ErrorCode> {
     let stored = groups.progress(id);
     let copy = |log_id: LogId| Some((log_id, stored.get(&log_id)?.clone()));
     match action {
@@ -59,6 +71,7 @@ fn act(groups: &Groups, turn: &mut Turn<'_>, id: &Text, action: ProgressAction) 
             let stamp = stamp_of(stored, log_id);
             if stamp == expected || turn.context.mutant.is(Mutant::StaleProgressStored) {
                 check_use(groups, turn, id, log_id)?;
+                late.note(groups, id, log_id, &progress);
                 write(turn, id, log_id, Some(&progress));
             } else if stamp != progress.stamp {
                 return Err(ErrorCode::FencedStateEpoch);
@@ -71,6 +84,7 @@ fn act(groups: &Groups, turn: &mut Turn<'_>, id: &Text, action: ProgressAction) 
                 groups.share(id).into_iter().flat_map(|group| cluster.topics().filter(|topic| group.subscribes(&topic.name)));
             let mut all: ProgressByLog =
                 stored.keys().copied().filter(|log_id| is_listed(stored, *log_id)).filter_map(copy).collect();
+            all.iter_mut().for_each(|(log_id, progress)| progress.late_start = late.of(id, *log_id, progress));
             if !groups.may_hold_locks(id) {
                 let locked =
                     all.values_mut().flat_map(|one| &mut one.unfinished).filter(|range| range.standing == Standing::Locked);

@@ -122,9 +122,12 @@ impl Queue {
     }
 
     fn describe(&mut self) -> String {
-        let groups =
-            ["g", SHARE_COUNTS].map(|id| describe_share_group_offsets::request::Groups { group_id: id.into(), topics: None });
-        let answer = self.rig.ask(&describe_share_group_offsets::Request { groups: groups.into() }, 1);
+        self.describe_groups(&["g", SHARE_COUNTS])
+    }
+
+    fn describe_groups(&mut self, ids: &[&str]) -> String {
+        let groups = ids.iter().map(|&id| describe_share_group_offsets::request::Groups { group_id: id.into(), topics: None });
+        let answer = self.rig.ask(&describe_share_group_offsets::Request { groups: groups.collect() }, 1);
         let Some(one) = answer.groups[0].topics.first().map(|topic| &topic.partitions[0]) else { return "nothing".into() };
         format!("start={} lag={} {}", one.start_offset, one.lag, one.error_message.clone().unwrap_or_default())
     }

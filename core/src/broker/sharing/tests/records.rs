@@ -185,3 +185,26 @@ fn a_reset_to_an_offset_outside_the_log_is_described_as_in_kafka() {
         assert_eq!(queue.describe(), format!("start={start} lag={lag} locked=0 dead=0"));
     }
 }
+
+#[test]
+fn kafkas_clients_see_the_start_offset_from_before_the_last_end_of_a_lock() {
+    let mut queue = Queue::new(&[]);
+    queue.produce(6);
+    queue.fetch("a", 4);
+    assert_eq!(queue.describe_groups(&["g"]), "start=-1 lag=-1 ");
+    assert_eq!(queue.describe(), "start=0 lag=6 locked=4 dead=0");
+    queue.acknowledge("a", (0, 1), Accept);
+    queue.fetch("a", 2);
+    assert_eq!(queue.describe_groups(&["g"]), "start=0 lag=4 ");
+    assert_eq!(queue.describe(), "start=2 lag=4 locked=4 dead=0");
+    queue.acknowledge("a", (2, 2), Accept);
+    assert_eq!(queue.describe_groups(&["g"]), "start=2 lag=3 ");
+    queue.rig.advance(1_500);
+    assert_eq!(queue.describe_groups(&["g"]), "start=3 lag=3 ");
+    queue.heartbeat(-1);
+    assert_eq!(alter(&mut queue, 1), 0);
+    assert_eq!(queue.describe_groups(&["g"]), "start=1 lag=5 ");
+    queue = queue.restart();
+    assert_eq!(queue.fetch("a", 2), [(1, 2, 1)]);
+    assert_eq!(queue.describe_groups(&["g"]), "start=1 lag=5 ");
+}
