@@ -6,7 +6,6 @@ use super::{TopicKey, View};
 use crate::coordinator::group::{ProgressAction, ProgressByLog};
 use crate::protocol::messages::alter_share_group_offsets::{Request, Response, response};
 use crate::protocol::{ErrorCode, Uuid};
-use crate::security::{Operation, ResourceType};
 
 /// Asks the coordinator of the group.
 pub(crate) fn questions(view: &View<'_>, request: &Request) -> Questions {
@@ -31,9 +30,8 @@ pub(crate) fn respond(view: &View<'_>, request: &Request, answers: Answers) -> R
             let (error_code, error_message) = if is_altered { outcome(None) } else { failure.clone() };
             response::Partitions { partition_index: one.partition_index, error_code, error_message }
         });
-        let existing = view.cluster.topic(&asked.topic_name);
-        let visible = topic.ok().or_else(|| existing.filter(|one| view.may(Operation::Describe, ResourceType::Topic, &one.name)));
-        let topic_id = visible.map_or(Uuid::ZERO, |topic| topic.id.into());
+        // As in Kafka, even a client without any right on the topic gets its id.
+        let topic_id = view.cluster.topic(&asked.topic_name).map_or(Uuid::ZERO, |topic| topic.id.into());
         response::Responses { topic_name: asked.topic_name.clone(), topic_id, partitions: partitions.collect() }
     });
     Response { responses: responses.collect(), ..Response::default() }
