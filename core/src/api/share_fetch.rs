@@ -2,7 +2,7 @@
 //! and writes the response. `broker::sharing` does the work.
 
 use super::View;
-use super::share_job::{INVALID, ShareJob, ShareRequest, error_fields, member, named_partitions, share_response};
+use super::share_job::{INVALID, ShareJob, ShareRequest, UNKNOWN, error_fields, member, named_partitions, share_response};
 use crate::ids::TopicPartition;
 use crate::protocol::messages::share_fetch::{Request, Response, response};
 use crate::share::Fault;
@@ -20,9 +20,11 @@ pub(crate) fn read(view: &View<'_>, request: Request) -> Result<ShareRequest, Fa
     let (epoch, has_renewals) = (request.share_session_epoch, request.is_renew_ack);
     if (epoch == OPEN && named.values().any(|batches| !batches.is_empty()))
         || (has_renewals && [request.max_wait_ms, request.min_bytes, request.max_bytes, request.max_records] != [0; 4])
-        || ![BATCH_OPTIMIZED, RECORD_LIMIT].contains(&request.share_acquire_mode)
     {
         return Err(INVALID);
+    }
+    if ![BATCH_OPTIMIZED, RECORD_LIMIT].contains(&request.share_acquire_mode) {
+        return Err(UNKNOWN);
     }
     let forgotten = request.forgotten_topics_data.iter().flat_map(|topic| {
         topic.partitions.iter().map(|partition| TopicPartition { topic: topic.topic_id.into(), partition: *partition })

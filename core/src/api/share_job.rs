@@ -18,6 +18,8 @@ use crate::sorted::{SortedMap, SortedSet};
 /// The length of a UUID with hyphens.
 const MEMBER_ID_BYTES_MAX: usize = 36;
 pub(super) const INVALID: Fault = (ErrorCode::InvalidRequest, "");
+/// Kafka's answer to an unknown group, topic id or acquire mode. It has no message.
+pub(crate) const UNKNOWN: Fault = (ErrorCode::UnknownServerError, "");
 
 /// The partitions that a request names, each with its acknowledgements.
 pub(crate) type Named = SortedMap<TopicPartition, Vec<WireBatch>>;

@@ -4,6 +4,7 @@
 use super::calls::Purpose;
 use super::message::Question;
 use super::{Key, Timer};
+use crate::api::share_job::UNKNOWN;
 use crate::broker::Broker;
 use crate::config::share::{ShareSettings, Start};
 use crate::controller::ConfigResource;
@@ -97,7 +98,10 @@ impl Broker {
         };
         let partition = self.local.view(now).coordinator_partition(group::TOPIC, &key.group);
         let Some(coordinator) = partition.and_then(|partition| self.cluster().log_of(group::TOPIC, partition)) else {
-            return self.share_refused(key, ErrorCode::GroupIdNotFound);
+            return self.drop_share(
+                key,
+                (ErrorCode::UnknownTopicOrPartition, "The broker knows no coordinator of this share group yet."),
+            );
         };
         let call = self.call(now, coordinator, question, purpose);
         if let Some(share) = self.local.share_mut(key) {
@@ -171,8 +175,7 @@ impl Broker {
 
     /// The coordinator has refused a question for good.
     pub(super) fn share_refused(&mut self, key: &Key, error: ErrorCode) {
-        let unknown = (ErrorCode::UnknownTopicOrPartition, "No member of this share group subscribes to the topic.");
-        self.drop_share(key, if error == ErrorCode::GroupIdNotFound { unknown } else { NOT_LEADER });
+        self.drop_share(key, if error == ErrorCode::GroupIdNotFound { UNKNOWN } else { NOT_LEADER });
     }
 
     /// Ends locks and pauses, and reviews the share partition.

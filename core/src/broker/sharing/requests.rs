@@ -5,7 +5,7 @@
 //! The locks begin only then.
 
 use super::{Key, Timer};
-use crate::api::share_job::{ShareJob, ShareRequest};
+use crate::api::share_job::{ShareJob, ShareRequest, UNKNOWN};
 use crate::api::{ReplyTo, TopicKey, share_acknowledge, share_fetch};
 use crate::broker::Broker;
 use crate::broker::parking::Parked;
@@ -44,11 +44,16 @@ impl Broker {
         request: Result<ShareRequest, Fault>,
         out: &mut Outputs,
     ) {
+        let has_unknown_topic = request.as_ref().is_ok_and(|request| self.brings_unknown_topic(request));
         let (added, request) = match request.and_then(|request| Ok((self.enter_session(reply.connection, &request)?, request))) {
             Ok(entered) => entered,
             Err(fault) => return self.reply_to_share(now, reply, Err(fault), out),
         };
         let ShareRequest { member, epoch, has_renewals, named, demand, wait_ms, .. } = request;
+        if has_unknown_topic {
+            self.keep_session_in_step(now, reply, &member, epoch, &added);
+            return self.reply_to_share(now, reply, Err(UNKNOWN), out);
+        }
         let allowance = self.fetch_allowance(now, reply.connection);
         let mut demand = demand.filter(|_| epoch != CLOSE && allowance.is_some()).unwrap_or_default();
         demand.bytes_max = demand.bytes_max.min(allowance.and_then(|bytes| bytes.try_into().ok()).unwrap_or(0));
@@ -66,6 +71,29 @@ impl Broker {
             self.close_share_session(&arrival.member);
         } else if wants_records {
             self.join_queues(now, &arrival, epoch, &added, out);
+        }
+    }
+
+    /// Whether a request names a topic id that neither the broker nor the session knows. As in Kafka, it then fails as a whole.
+    /// A topic that is deleted during a session fails only its own partitions.
+    fn brings_unknown_topic(&mut self, request: &ShareRequest) -> bool {
+        request.named.keys().any(|place| {
+            self.cluster().topic_by_id(place.topic).is_none()
+                && (request.epoch == OPEN
+                    || self.sharing.sessions.get_mut(&request.member).is_none_or(|session| !session.partitions.contains(place)))
+        })
+    }
+
+    /// A request that fails as a whole still closes its session, or begins the use of the partitions that it has added.
+    fn keep_session_in_step(&mut self, now: Now, reply: ReplyTo, member: &Member, epoch: i32, added: &SortedSet<TopicPartition>) {
+        if epoch == CLOSE {
+            self.close_share_session(member);
+        }
+        for place in added {
+            let log_id = self.local.view_of(now, reply).log_of(TopicKey::Id(place.topic), place.partition);
+            if let Ok(log_id) = log_id {
+                self.doubt_share(&Key::new(log_id, &member.group));
+            }
         }
     }
 

@@ -208,3 +208,27 @@ fn kafkas_clients_see_the_start_offset_from_before_the_last_end_of_a_lock() {
     assert_eq!(queue.fetch("a", 2), [(1, 2, 1)]);
     assert_eq!(queue.describe_groups(&["g"]), "start=1 lag=5 ");
 }
+
+#[test]
+fn an_unknown_group_or_acquire_mode_gets_kafkas_error() {
+    let mut queue = Queue::new(&[]);
+    let request = share_fetch::Request { share_acquire_mode: 2, ..queue.request("a", 1) };
+    assert_eq!(queue.ask(&request).error_code, -1);
+    let request = share_fetch::Request { group_id: Some("other".into()), ..queue.request("b", 1) };
+    let answer = queue.ask(&request);
+    assert_eq!((answer.error_code, answer.responses[0].partitions[0].error_code), (0, -1));
+}
+
+#[test]
+fn an_unknown_topic_fails_only_the_request_that_brings_it_into_the_session() {
+    let mut queue = Queue::new(&[]);
+    queue.produce(1);
+    for expected in [(-1, vec![]), (0, vec![(0, 0, 1)])] {
+        let mut request = queue.request("a", 1);
+        request.topics.push(Topics { topic_id: Uuid(77), partitions: vec![Partitions::default()] });
+        let answer = queue.ask(&request);
+        assert_eq!((answer.error_code, acquired(&answer)), expected);
+    }
+    queue.rig.ask(&delete_topics::Request { topic_names: vec!["jobs".into()], timeout_ms: 1_000, ..Default::default() }, 4);
+    assert_eq!(queue.acknowledge("a", (0, 0), Accept), ErrorCode::UnknownTopicId);
+}
