@@ -260,6 +260,20 @@ fn a_restore_waits_for_a_group_that_is_in_use() {
 }
 
 #[test]
+fn a_backup_saves_the_exact_start_offset_of_a_share_group() {
+    let (source, target) = (start("backup-share-start"), start("backup-share-start-target"));
+    let at = TopicPartition::new(&"jobs".into(), 0);
+    source.print(&words("topic create jobs --partitions 1"));
+    produce(&source, "jobs", "a\nb\n");
+    connect(&source).alter_share_offsets("workers", &[(at.clone(), 0)].into()).unwrap();
+    source.print(&words("kafka-console-share-consumer --topic jobs --group workers --max-messages 1"));
+    assert_eq!(connect(&source).late_share_offsets("workers").unwrap()[&at].start, Some(0));
+    create(&source);
+    target.print(&restore(&place(&source), ""));
+    assert_eq!(connect(&target).share_offsets("workers").unwrap()[&at].start, Some(1));
+}
+
+#[test]
 fn a_tiered_topic_and_its_share_group_come_back_with_or_without_a_remote_store() {
     let (store, shares) =
         (crate::broker::folder("backup-tiered").join("store"), "share.coordinator.state.topic.num.partitions=1");

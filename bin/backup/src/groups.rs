@@ -7,6 +7,7 @@ use crate::cluster::{Cluster, passing};
 use crate::error::{Result, some_of};
 use crate::progress::warn;
 use ottla_client::{Failure, Target};
+use ottla_core::api::SHARE_COUNTS;
 use ottla_core::controller::CONSUMER_OFFSETS;
 use ottla_core::protocol::messages::{alter_share_group_offsets as alter_share, describe_share_group_offsets as describe_share};
 use ottla_core::protocol::messages::{offset_commit, offset_fetch};
@@ -129,8 +130,10 @@ impl Cluster {
     /// `Client::share_offsets_at` hides the errors of single partitions, so a copy could lack their offsets.
     fn add_share_offsets(&mut self, broker: i32, ids: &[Text], groups: &mut Groups) -> Result<()> {
         let one = |id: &Text| describe_share::request::Groups { group_id: id.clone(), topics: None };
-        let request = describe_share::Request { groups: ids.iter().map(one).collect() };
-        for answer in self.client.ask(Target::Broker(broker), &request)?.groups {
+        // The last name asks Ottla for the exact start offsets. Kafka takes it for an unknown group.
+        let request = describe_share::Request { groups: ids.iter().chain([&Text::from(SHARE_COUNTS)]).map(one).collect() };
+        let answers = self.client.ask(Target::Broker(broker), &request)?.groups;
+        for answer in answers.into_iter().filter(|answer| answer.group_id != SHARE_COUNTS) {
             check(answer.error_code, &answer.group_id)?;
             let group = groups.entry(answer.group_id.to_string()).or_default();
             for (topic, one) in answer.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |one| (topic, one))) {

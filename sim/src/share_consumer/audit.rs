@@ -8,6 +8,7 @@ use crate::check::history::Key;
 use crate::client::Shared;
 use crate::wire::{self, error, shares, transactions};
 use bytes::Bytes;
+use ottla_core::api::SHARE_COUNTS;
 use ottla_core::protocol::messages::describe_share_group_offsets::{self, request::Groups};
 use ottla_core::sorted::SortedMap;
 
@@ -48,7 +49,8 @@ impl Worker {
     pub(super) fn go_on_auditing(&mut self, shared: &mut Shared, keys: &[Key]) -> Option<Step> {
         let (audit, life) = (&mut self.audit, keys[0].life);
         if core::mem::take(&mut audit.needs_coordinator) {
-            let groups = vec![Groups { group_id: (&self.options.group).into(), topics: None }];
+            let exact = Groups { group_id: SHARE_COUNTS.into(), topics: None };
+            let groups = vec![Groups { group_id: (&self.options.group).into(), topics: None }, exact];
             let frame = wire::frame(&describe_share_group_offsets::Request { groups }, 1, 1);
             return Some((self.coordinator?, frame, Doing::Audit(Request::Starts { life })));
         }

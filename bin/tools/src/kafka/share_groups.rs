@@ -137,7 +137,7 @@ impl ShareGroups {
             } else if self.state.is_some() {
                 view.state()
             } else {
-                view.offsets(&client.share_offsets(name)?)
+                view.offsets(&client.late_share_offsets(name)?)
             };
             print(&text)?;
         }
