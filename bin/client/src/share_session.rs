@@ -8,7 +8,7 @@ use ottla_core::protocol::messages::share_acknowledge::request::AcknowledgementB
 use ottla_core::protocol::messages::share_acknowledge::{self, ShareAcknowledgeRequest};
 use ottla_core::protocol::messages::share_fetch::response::{AcquiredRecords, Partitions};
 use ottla_core::protocol::messages::share_fetch::{self, ShareFetchRequest};
-use ottla_core::protocol::{Text, Uuid};
+use ottla_core::protocol::{ErrorCode, Text, Uuid};
 use std::collections::BTreeMap;
 
 /// The session epochs that open and close a session.
@@ -84,13 +84,13 @@ impl ShareSession {
             ..Default::default()
         };
         let answer = client.ask(Target::Broker(self.leader), &request)?;
-        Failure::check(answer.error_code, answer.error_message.as_ref(), || self.about())?;
+        check(answer.error_code, answer.error_message.as_ref(), || self.about())?;
         let (mut acquired, mut refusal) = (Acquired::new(), None);
         for topic in answer.responses {
             let Some((name, _)) = self.topics.get(&topic.topic_id) else { continue };
             for partition in topic.partitions {
                 let at = TopicPartition::new(name, partition.partition_index);
-                match Failure::check(partition.error_code, partition.error_message.as_ref(), || at.to_string()) {
+                match check(partition.error_code, partition.error_message.as_ref(), || at.to_string()) {
                     Err(failure) => refusal = Some(failure),
                     Ok(()) if partition.acquired_records.is_empty() => {}
                     Ok(()) => acquired.push((topic.topic_id, at, partition)),
@@ -149,9 +149,9 @@ impl ShareSession {
             topics: topics.map(|(topic_id, partitions)| share_acknowledge::request::Topics { topic_id, partitions }).collect(),
         };
         let answer = client.ask(Target::Broker(self.leader), &request)?;
-        Failure::check(answer.error_code, answer.error_message.as_ref(), || self.about())?;
+        check(answer.error_code, answer.error_message.as_ref(), || self.about())?;
         let mut partitions = answer.responses.iter().flat_map(|topic| &topic.partitions);
-        partitions.try_for_each(|one| Failure::check(one.error_code, one.error_message.as_ref(), || self.about()))
+        partitions.try_for_each(|one| check(one.error_code, one.error_message.as_ref(), || self.about()))
     }
 
     fn next_epoch(&mut self) -> i32 {
@@ -162,6 +162,16 @@ impl ShareSession {
     fn about(&self) -> String {
         format!("share group {}", self.group)
     }
+}
+
+/// A leader answers UNKNOWN_SERVER_ERROR without a message if it does not know the topic or the group's subscription.
+/// A heartbeat and new metadata can cure that, so the failure gets a code that allows a retry.
+fn check(code: i16, message: Option<&Text>, about: impl FnOnce() -> String) -> Result<(), Failure> {
+    if code != ErrorCode::UnknownServerError.code() || message.is_some() {
+        return Failure::check(code, message, about);
+    }
+    let message = Text::from("The leader answers UNKNOWN_SERVER_ERROR. It may not know the topic or the share group.");
+    Failure::check(ErrorCode::UnknownTopicId.code(), Some(&message), about)
 }
 
 fn walk(mut fetched: Fetched, next: &mut i64, take: &mut dyn FnMut(&Found<'_>) -> Flow) -> Result<(), Failure> {
@@ -199,6 +209,12 @@ fn batches(ranges: &[AcquiredRecords], answers: &BTreeMap<i64, Acknowledgement>,
 mod tests {
     use super::Acknowledgement::{Accept, Reject};
     use super::*;
+
+    #[test]
+    fn only_a_server_error_without_a_message_allows_a_retry() {
+        let may_pass = |message: Option<&Text>| check(-1, message, String::new).is_err_and(|failure| failure.may_pass());
+        assert_eq!([may_pass(None), may_pass(Some(&"broken".into()))], [true, false]);
+    }
 
     #[test]
     fn acknowledgements_cover_the_acquired_offsets_and_no_others() {

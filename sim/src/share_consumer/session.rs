@@ -115,7 +115,8 @@ impl Worker {
         for partition in partitions {
             self.take_outcome(shared, request, &partition);
             if partition.error_code != error::NONE {
-                self.is_member &= partition.error_code != error::UNKNOWN_TOPIC_OR_PARTITION;
+                self.is_member &=
+                    ![error::UNKNOWN_TOPIC_OR_PARTITION, ErrorCode::UnknownServerError.code()].contains(&partition.error_code);
                 self.fail(format!("ShareFetch of partition {} answered {}", partition.partition_index, partition.error_code));
             }
             self.take_records(shared, request, partition, &mut session)?;
