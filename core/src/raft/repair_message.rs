@@ -160,6 +160,9 @@ fn answer(input: &mut Bytes) -> Option<Answer> {
     let (number, verdict) = (word(input)?, *verdicts.get(usize::from(input.try_get_u8().ok()?))?);
     let flags = input.try_get_u8().ok()?;
     let lead = Some(Position { term: Term(word(input)?), index: Index(word(input)?) }).filter(|lead| lead.term.0 > 0);
+    if lead.is_some_and(|lead| lead.term > Term::MAX) {
+        return None;
+    }
     let (settled, term_before) = (Index(word(input)?), Term(word(input)?));
     let crc_before = input.try_get_u32_le().ok()?;
     let mut donation = Donation { entries: Vec::new(), settled, term_before, crc_before, begins_segment: flags & 4 != 0 };
@@ -168,4 +171,18 @@ fn answer(input: &mut Bytes) -> Option<Answer> {
         donation.entries.push((index, (length <= input.len()).then(|| input.split_to(length))?));
     }
     Some(Answer { number, verdict, is_open: flags & 1 != 0, is_sound: flags & 2 != 0, lead, donation })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_answer_with_an_impossible_term_is_dropped() {
+        let term_of = |term: u64| {
+            let mut bytes = Bytes::from([&[0; 10][..], &term.to_le_bytes(), &[0; 28]].concat());
+            answer(&mut bytes).map(|answer| answer.lead.unwrap().term)
+        };
+        assert_eq!([Term::MAX.0, Term::MAX.0 + 1].map(term_of), [Some(Term::MAX), None]);
+    }
 }
