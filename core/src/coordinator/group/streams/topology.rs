@@ -169,15 +169,13 @@ fn check_subtopology(one: &Subtopology) -> Result<(), String> {
     Ok(())
 }
 
-/// Kafka answers an index outside the list of topics with `UNKNOWN_SERVER_ERROR`. Ottla adds a message.
+/// Kafka answers an index outside the list of topics with `UNKNOWN_SERVER_ERROR`.
 fn check_copartition_groups(one: &Subtopology) -> Result<(), Refusal> {
-    let id = &one.subtopology_id;
     for group in &one.copartition_groups {
         let (sources, repartitioned) = (&group.source_topics, &group.repartition_source_topics);
         let found = picked(&one.source_topics, sources).count() + picked(&one.repartition_source_topics, repartitioned).count();
         if found < sources.len() + repartitioned.len() {
-            let message = format!("A copartition group refers to a topic that subtopology {id} does not read.");
-            return Err(Refusal::new(ErrorCode::UnknownServerError, message));
+            return Err(ErrorCode::UnknownServerError.into());
         }
     }
     Ok(())

@@ -77,12 +77,12 @@ fn a_topology_that_is_too_large_or_ambiguous_is_refused() {
 }
 
 #[test]
-fn a_bad_copartition_index_gets_kafkas_code_and_a_message() {
+fn a_bad_copartition_index_gets_kafkas_error() {
     for (source_topics, repartition_source_topics) in [(vec![1], vec![]), (vec![-1], vec![]), (vec![0], vec![0])] {
         let copartition_groups = vec![CopartitionGroups { source_topics, repartition_source_topics, ..Default::default() }];
-        let answer = send(&mut rig(1), join_with("a", vec![Subtopologies { copartition_groups, ..counter() }])).response;
-        assert_eq!(answer.error_code, ErrorCode::UnknownServerError.code());
-        assert!(answer.error_message.is_some_and(|text| text.contains("copartition group")));
+        let (rig, request) = (&mut rig(1), join_with("a", vec![Subtopologies { copartition_groups, ..counter() }]));
+        let caller = rig.ask(0, Question::StreamsGroupHeartbeat(Box::new(request)));
+        assert!(matches!(rig.answer(caller), Some(Err(ErrorCode::UnknownServerError))));
     }
 }
 
