@@ -139,7 +139,9 @@ fn check_use(groups: &Groups, turn: &Turn<'_>, id: &str, log_id: LogId) -> Resul
     }
     let cluster = turn.context.cluster;
     let topic = cluster.partition_of(log_id).and_then(|(topic, _)| cluster.topic_by_id(topic));
-    let is_subscribed = topic.zip(groups.share(id)).is_some_and(|(topic, group)| group.subscribes(&topic.name));
+    // The metadata of this broker or of the leader is behind, so the client must get an error that allows a retry.
+    let topic = topic.ok_or(ErrorCode::FencedStateEpoch)?;
+    let is_subscribed = groups.share(id).is_some_and(|group| group.subscribes(&topic.name));
     if is_subscribed { Ok(()) } else { Err(ErrorCode::GroupIdNotFound) }
 }
 

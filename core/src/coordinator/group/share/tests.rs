@@ -91,6 +91,7 @@ fn a_late_first_write_revives_no_deleted_offsets() {
     rig.change_coordinator();
     assert_eq!(count(rig, ProgressAction::List), Ok(0));
     assert_eq!(count(rig, ProgressAction::Load(log_id)), Err(ErrorCode::GroupIdNotFound));
+    assert_eq!(count(rig, ProgressAction::Load(crate::ids::LogId(9_999))), Err(ErrorCode::FencedStateEpoch));
     for epoch in [0, -1] {
         send(rig, beat("a", epoch));
         assert_eq!(count(rig, store(0)), Err(ErrorCode::FencedStateEpoch));
