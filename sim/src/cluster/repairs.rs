@@ -87,8 +87,8 @@ impl Cluster {
         }
     }
 
-    /// Whether a start waits in the controller's log behind bytes that are damaged by now, and no leader can help. A broker repairs
-    /// those only after a restart, as the book says.
+    /// Whether a start waits in the controller's log behind bytes that are damaged by now, and no leader can help. A restart lets
+    /// the broker find that damage.
     fn has_read_outdated_commands(&self, node: usize) -> bool {
         let known = self.broker(node).and_then(|broker| broker.damage().next());
         known.filter(|it| it.is_offline && it.log_id == LogId::CONTROLLER && self.repairs.has_backups).is_some_and(|it| {

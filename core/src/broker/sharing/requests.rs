@@ -84,7 +84,7 @@ impl Broker {
         })
     }
 
-    /// A request that fails as a whole still closes its session, or begins the use of the partitions that it has added.
+    /// A request that fails as a whole still closes its session, or makes the leader doubt the partitions that it has added.
     fn keep_session_in_step(&mut self, now: Now, reply: ReplyTo, member: &Member, epoch: i32, added: &SortedSet<TopicPartition>) {
         if epoch == CLOSE {
             self.close_share_session(member);
