@@ -11,7 +11,7 @@ use ottla_core::protocol::messages::api_versions::{ApiVersionsRequest, ApiVersio
 use ottla_core::protocol::messages::sasl_handshake::SaslHandshakeRequest;
 use ottla_core::protocol::{ApiKey, Bytes, ErrorCode, Message, Request, Text, decode_response, encode_request};
 use std::collections::BTreeMap;
-use std::io::{Error, ErrorKind, Read, Write};
+use std::io::{Error, ErrorKind, Read};
 use std::net::{TcpStream, ToSocketAddrs};
 use std::time::{Duration, Instant};
 
@@ -234,10 +234,7 @@ impl Link {
         let frame = encode(self.correlation_id, &self.client_id);
         let length: usize = frame.iter().map(Bytes::len).sum();
         let size = i32::try_from(length).map_err(|_| Failure::Nonsense("a request of 2 GiB".to_owned()))?;
-        let mut bytes = Vec::with_capacity(length + 4);
-        bytes.extend_from_slice(&size.to_be_bytes());
-        frame.iter().for_each(|part| bytes.extend_from_slice(part));
-        self.stream.write_all(&bytes).and_then(|()| self.stream.flush()).map_err(|why| {
+        self.stream.write_frame(size, &frame).map_err(|why| {
             // A broker that rejects the client's certificate has sent its reason before it closed the connection.
             let reason = self.stream.wait(STOP_CHECK).err().filter(|reason| reason.kind() == ErrorKind::InvalidData);
             self.broken(reason.unwrap_or(why))
@@ -254,9 +251,8 @@ impl Link {
         }
         let size = usize::try_from(i32::from_be_bytes(size)).ok().filter(|size| *size <= RESPONSE_BYTES_MAX);
         let foreign = || Error::new(ErrorKind::InvalidData, "its answer is not in Kafka's protocol; check the port");
-        let mut frame = vec![0; size.ok_or_else(|| self.broken(foreign()))?];
-        self.stream.read_exact(&mut frame).map_err(|why| self.broken(why))?;
-        Ok(frame.into())
+        let size = size.ok_or_else(|| self.broken(foreign()))?;
+        self.stream.read_bytes(size).map_err(|why| self.broken(why))
     }
 
     fn broken(&self, why: Error) -> Failure {

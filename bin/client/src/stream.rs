@@ -1,5 +1,6 @@
 //! [`Stream`]: a client's socket, with or without TLS. Reads and writes block by default; benchmarks can make them non-blocking.
 
+use ottla_core::protocol::Bytes;
 use rustls::ClientConnection;
 use std::io::{self, BufReader, ErrorKind, IoSlice, Read, Write};
 use std::net::TcpStream;
@@ -51,6 +52,36 @@ impl Stream {
             Stream::Plain(socket) => socket.peek(&mut [0]).map(drop),
             Stream::Encrypted(encrypted) => encrypted.wait(),
         }
+    }
+
+    /// Sends a size field and the parts of its frame, without joining them first.
+    pub(crate) fn write_frame(&mut self, size: i32, parts: &[Bytes]) -> io::Result<()> {
+        let size = size.to_be_bytes();
+        let mut slices: Vec<_> = std::iter::once(&size[..]).chain(parts.iter().map(Bytes::as_ref)).map(IoSlice::new).collect();
+        let mut rest = &mut slices[..];
+        while !rest.is_empty() {
+            match self.write_vectored(rest) {
+                Ok(0) => return Err(ErrorKind::WriteZero.into()),
+                Ok(count) => IoSlice::advance_slices(&mut rest, count),
+                Err(error) if error.kind() == ErrorKind::Interrupted => {}
+                Err(error) => return Err(error),
+            }
+        }
+        self.flush()
+    }
+
+    /// Reads exactly `length` bytes.
+    pub(crate) fn read_bytes(&mut self, length: usize) -> io::Result<Bytes> {
+        let mut bytes = Vec::with_capacity(length);
+        // Only the socket itself can read into memory that was not cleared first.
+        let source: &mut dyn Read = match self {
+            Stream::Plain(socket) => socket,
+            Stream::Encrypted(_) => self,
+        };
+        if source.take(length as u64).read_to_end(&mut bytes)? < length {
+            return Err(ErrorKind::UnexpectedEof.into());
+        }
+        Ok(bytes.into())
     }
 }
 
@@ -143,5 +174,26 @@ impl Write for Stream {
             Stream::Plain(_) => Ok(()),
             Stream::Encrypted(encrypted) => encrypted.drain(),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::net::TcpListener;
+
+    #[test]
+    fn a_frame_of_many_parts_arrives_whole_and_a_cut_one_is_an_error() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let mut sender = Stream::Plain(TcpStream::connect(listener.local_addr().unwrap()).unwrap());
+        let mut receiver = Stream::Plain(listener.accept().unwrap().0);
+        // One system call takes at most 1,024 parts. The first and the last one are empty.
+        let parts: Vec<Bytes> = (0..=255).cycle().take(2_049).map(|byte| vec![byte; usize::from(byte)].into()).collect();
+        let whole = parts.concat();
+        let writer = std::thread::spawn(move || sender.write_frame(7, &parts).and_then(|()| sender.write_frame(8, &[])));
+        assert_eq!(receiver.read_bytes(4).unwrap(), [0, 0, 0, 7][..]);
+        assert!(receiver.read_bytes(whole.len()).unwrap() == whole);
+        assert_eq!(receiver.read_bytes(5).unwrap_err().kind(), ErrorKind::UnexpectedEof);
+        writer.join().unwrap().unwrap();
     }
 }
