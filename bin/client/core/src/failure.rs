@@ -17,8 +17,10 @@ const REASONS: &[(ErrorCode, &str)] = &[
     ),
     (
         ErrorCode::InconsistentGroupProtocol,
-        "the group's members don't support the assignor range, which this tool uses; stop them or choose another group",
+        "the group is a share or streams group, or its members don't support the assignor range, which this tool uses; \
+         choose another group",
     ),
+    (ErrorCode::KafkaStorageError, "the broker can't use its disk or its remote store; its log has the cause"),
 ];
 /// Errors of authorization, and the resource as `ottla acl why` names it.
 const DENIALS: &[(ErrorCode, &str)] = &[
