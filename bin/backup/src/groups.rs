@@ -133,11 +133,19 @@ impl Cluster {
         // The last name asks Ottla for the exact start offsets. Kafka takes it for an unknown group.
         let request = describe_share::Request { groups: ids.iter().chain([&Text::from(SHARE_COUNTS)]).map(one).collect() };
         let answers = self.client.ask(Target::Broker(broker), &request)?.groups;
+        let is_kafka = answers.iter().any(|answer| answer.group_id == SHARE_COUNTS);
         for answer in answers.into_iter().filter(|answer| answer.group_id != SHARE_COUNTS) {
             check(answer.error_code, &answer.group_id)?;
             let group = groups.entry(answer.group_id.to_string()).or_default();
             for (topic, one) in answer.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |one| (topic, one))) {
                 check(one.error_code, &answer.group_id)?;
+                if is_kafka && one.start_offset < 0 {
+                    warn(format!(
+                        "Kafka has no start offset of share group {} for some partitions of topic {}; there the group will begin \
+                         at its share.auto.offset.reset, and can skip records",
+                        answer.group_id, topic.topic_name
+                    ));
+                }
                 group.add(&topic.topic_name, one.partition_index, one.start_offset, "");
             }
         }
