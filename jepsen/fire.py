@@ -169,9 +169,21 @@ def reader(bootstrap, isolation):
                      "isolation.level": isolation, "enable.partition.eof": True, **login()})
 
 
+def watermarks(consumer, topic, partition):
+    """The first offset and the end of a partition, as soon as it has a leader."""
+    def ask():
+        try:
+            return consumer.get_watermark_offsets(TopicPartition(topic, partition), timeout=10)
+        except KafkaException:
+            # librdkafka takes a partition without a leader for unknown, also with Kafka, until it gets new metadata.
+            consumer.list_topics(topic, timeout=10)
+            raise
+    return retry("offsets of partition %d of %s" % (partition, topic), ask)
+
+
 def ends(consumer, topic, partitions):
     """The offsets up to which the consumer can read."""
-    return [retry("end of partition %d" % p, lambda: consumer.get_watermark_offsets(TopicPartition(topic, p), timeout=10))[1] for p in range(partitions)]
+    return [watermarks(consumer, topic, p)[1] for p in range(partitions)]
 
 
 def consume(bootstrap, partitions, topic=TOPIC, parse=lambda m: message_of(m.value()), isolation="read_committed"):

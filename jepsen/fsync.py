@@ -26,6 +26,7 @@ sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "
 from brokers import Cluster, LaneFailed, LaneSkipped, main, say  # noqa: E402
 from confluent_kafka import Consumer, Producer, TopicPartition  # noqa: E402
 from confluent_kafka.admin import AdminClient, NewTopic  # noqa: E402
+from fire import watermarks  # noqa: E402
 
 TMPFS_MIB, IMAGE_MIB, BLOCK = 160, 512, 4096
 SHUTDOWN, NO_LOG_FLUSH = 0x8004587D, 2  # EXT4_IOC_SHUTDOWN and its flag
@@ -132,7 +133,7 @@ def read(bootstrap, topic=TOPIC):
     consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": "none", "enable.auto.commit": False, "auto.offset.reset": "error"})
     try:
         place = TopicPartition(topic, 0, 0)
-        end = consumer.get_watermark_offsets(place, timeout=20)[1]
+        end = watermarks(consumer, topic, 0)[1]
         consumer.assign([place])
         found = {}
         while end - 1 not in found:

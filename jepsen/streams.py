@@ -20,13 +20,12 @@ import signal
 import subprocess
 import time
 
-from fire import HERE, TOPIC, Producers, Program, all_in_sync, consume, create, reader, retry, verify
+from fire import HERE, TOPIC, Producers, Program, all_in_sync, consume, create, reader, retry, verify, watermarks
 from once import check_closed, cluster_of, kill
 from streams_history import WINDOW, check_counts, check_the_check, expected, last_counts
 from brokers import Cluster, LaneFailed, LaneSkipped, binary, main, say  # fire.py knows where it is
 from catalogue import Missing, java_program  # once.py knows where it is
 from coordinators import coordinator
-from confluent_kafka import TopicPartition
 from confluent_kafka.admin import AdminClient
 
 COUNTS, GROUP = "counts", "streams"
@@ -119,7 +118,7 @@ def read_counts(cluster, partitions):
 def offsets(cluster, topic, partitions):
     """(first offset, end offset) of each partition."""
     consumer = reader(cluster.bootstrap, "read_committed")
-    return [consumer.get_watermark_offsets(TopicPartition(topic, p), timeout=30) for p in range(partitions)]
+    return [watermarks(consumer, topic, p) for p in range(partitions)]
 
 
 def check_counted(cluster, partitions, wanted):
