@@ -196,6 +196,7 @@ def fail_and_cut(cluster, broker, volume):
             raise LaneFailed("the broker still runs 20 s after its disk began to fail:\n" + broker.tail())
         volume.repair_disk()
         restart(broker, volume)
+        subprocess.run([broker.program, "cluster", "wait", "--bootstrap", cluster.bootstrap], check=True, capture_output=True)
         after = send(50)
         volume.cut_power()
         broker.kill()
