@@ -45,7 +45,7 @@ mod tests {
     #[test]
     fn a_panic_becomes_its_message() {
         let what = super::catch(|| -> u32 { panic!("term {} went back", 3) }).expect_err("it panics");
-        assert!(what.starts_with("term 3 went back at sim/src/panics.rs:"), "{what}");
+        assert!(what.starts_with(concat!("term 3 went back at ", file!(), ":")), "{what}");
         assert_eq!(super::catch(|| 7), Ok(7));
     }
 }

@@ -49,8 +49,10 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
     ("ottla", &["ottla-sql-cli", "ottla-backup"]),
     ("ottla-jepsen", &["ottla-plan", "ottla-history"]),
     ("ottla-tests", &["ottla-sim"]),
-    // These two have dependencies only in their tests.
+    ("ottla-tasks", &[]),
+    // These have dependencies only in their tests.
     ("ottla-core-tests", &[]),
+    ("ottla-sim-tests", &[]),
     ("ottla-oracle", &[]),
 ];
 

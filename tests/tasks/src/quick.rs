@@ -1,0 +1,113 @@
+//! `cargo quick` runs the tests of the packages that were edited, with the profile `edit`.
+//!
+//! It does not test the packages that use them. It never reports success without having tested a package.
+
+use crate::{cargo, root, succeeds};
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::process::{Command, ExitCode};
+
+const HELP: &str = "\
+Runs the tests of the packages that you have edited since the last commit. It compiles only what has changed.
+
+Usage: cargo quick [--dry-run] [PATH]... [-- FILTER...]
+
+  PATH       tests the package of this file or folder instead
+  FILTER     runs only the tests with this text in their names; options of the test program work here too
+  --dry-run  prints the commands, and runs nothing
+
+Examples:
+  cargo quick
+  cargo quick core/coordinator -- transaction";
+
+/// The other tests of these packages simulate thousands of seeds, which takes hours without optimisation.
+const SIMULATIONS: [(&str, &str); 2] = [("sim", "simulations"), ("bin/sql/runtime", "simulation")];
+
+/// Tests the packages that the arguments name, or those that git reports as edited.
+pub fn run(arguments: &[&str]) -> Result<ExitCode, String> {
+    let (own, filters) = arguments.split_at(arguments.iter().position(|word| *word == "--").unwrap_or(arguments.len()));
+    let (options, named): (Vec<&str>, Vec<&str>) = own.iter().partition(|word| word.starts_with('-'));
+    match options.iter().find(|option| **option != "--dry-run") {
+        Some(&("-h" | "--help")) => {
+            println!("{HELP}");
+            return Ok(ExitCode::SUCCESS);
+        }
+        Some(other) => return Err(format!("unknown option {other}\n\n{HELP}")),
+        None => {}
+    }
+    let workspace = manifest("")?;
+    let folders: BTreeSet<&str> = if named.is_empty() {
+        edited()?.iter().filter_map(|path| member_of(&workspace, path)).collect()
+    } else {
+        named.iter().map(|path| named_member(&workspace, path)).collect::<Result<_, _>>()?
+    };
+    if folders.is_empty() {
+        return Err("No package has changed since the last commit. Name one, as in `cargo quick core/coordinator`.".into());
+    }
+    let mut failed = Vec::new();
+    for folder in folders {
+        let words = [test_command(folder)?, filters.iter().map(|word| (*word).to_string()).collect()].concat();
+        println!("cargo {}", words.join(" "));
+        if options.is_empty() && !succeeds(cargo().args(words)) {
+            failed.push(folder);
+        }
+        if let Some((_, target)) = SIMULATIONS.iter().find(|(other, _)| *other == folder) {
+            println!("These are only the unit tests of {folder}. `cargo test --test {target}` runs its simulations.");
+        }
+    }
+    if failed.is_empty() {
+        return Ok(ExitCode::SUCCESS);
+    }
+    println!("failed: {}", failed.join(", "));
+    Ok(ExitCode::FAILURE)
+}
+
+/// Cargo's arguments for the tests of the package in this folder.
+fn test_command(folder: &str) -> Result<Vec<String>, String> {
+    let text = manifest(folder)?;
+    let name = quoted(&text, "name = ", '\n').next().ok_or_else(|| format!("{folder}/Cargo.toml has no name"))?;
+    let mut words = vec!["test", "--profile", "edit", "-p", name];
+    if text.contains("\nmutants = ") {
+        words.extend(["--features", "mutants"]);
+    }
+    if SIMULATIONS.iter().any(|(other, _)| *other == folder) {
+        words.push("--lib");
+    } else if folder == "core/protocol" {
+        // Its tests are in another package.
+        words.splice(4.., ["ottla-tests", "--test", "codec"]);
+    }
+    Ok(words.into_iter().map(str::to_string).collect())
+}
+
+/// The files that differ from the last commit, new ones too. No package tests its documents.
+fn edited() -> Result<Vec<PathBuf>, String> {
+    let mut git = Command::new("git");
+    git.args(["status", "--porcelain", "-z", "--no-renames", "--untracked-files=all"]).current_dir(root());
+    let output = git.output().ok().filter(|output| output.status.success());
+    let output = output.ok_or("Git can't list your edits. Name a package, as in `cargo quick core/coordinator`.")?;
+    let list = String::from_utf8_lossy(&output.stdout);
+    Ok(list.split('\0').filter_map(|entry| entry.get(3..)).filter(|path| !path.ends_with(".md")).map(PathBuf::from).collect())
+}
+
+fn named_member<'a>(workspace: &'a str, path: &str) -> Result<&'a str, String> {
+    let real = |path: &Path| path.canonicalize().map_err(|why| format!("{}: {why}", path.display()));
+    let whole = real(Path::new(path)).map_err(|why| format!("{why}\nTo select tests by name, run `cargo quick -- {path}`."))?;
+    let inner = whole.strip_prefix(real(root())?).ok();
+    inner.and_then(|inner| member_of(workspace, inner)).ok_or_else(|| format!("{path} belongs to no package of Ottla"))
+}
+
+/// The folder of the innermost package that has this path.
+fn member_of<'a>(workspace: &'a str, path: &Path) -> Option<&'a str> {
+    quoted(workspace, "members = [", ']').filter(|folder| path.starts_with(folder)).max_by_key(|folder| folder.len())
+}
+
+fn manifest(folder: &str) -> Result<String, String> {
+    let path = root().join(folder).join("Cargo.toml");
+    std::fs::read_to_string(&path).map_err(|why| format!("{}: {why}", path.display()))
+}
+
+/// The texts in quotes, from the first line that begins with `start` up to `end`.
+fn quoted<'a>(text: &'a str, start: &str, end: char) -> impl Iterator<Item = &'a str> + use<'a> {
+    let rest = text.split_once(&format!("\n{start}")).map_or("", |(_, rest)| rest);
+    rest.split(end).next().unwrap_or_default().split('"').skip(1).step_by(2)
+}
