@@ -54,6 +54,7 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
     ("ottla-core-tests", &[]),
     ("ottla-sim-tests", &[]),
     ("ottla-oracle", &[]),
+    ("ottla-released", &[]),
 ];
 
 /// Async runtimes, and the packages that may use them: the core uses none, the shell is generic, the binary has the real one, the
