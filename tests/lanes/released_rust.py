@@ -12,6 +12,7 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
@@ -202,6 +203,29 @@ class Module:
                 self.lines.append(within(syntax, inner["generics"], f"let _: &{path};", implementor))
         for block in self.workspace.children(item, inner["implementations"]):
             self.block(syntax, block)
+        # No program can implement a trait that has parts without a public path.
+        with suppress(Unnameable):
+            self.lines.append(self.outside_implementation(replace(syntax, own_type="Self"), bound, item))
+
+    def outside_implementation(self, syntax: Syntax, bound: str, item: Item) -> str:
+        """A program's own implementation of a trait. It fails when the trait demands more."""
+        inner, parts = self.workspace.inner(item)[1], []
+        for member in self.members(item):
+            name, (kind, content) = identifier(self.workspace.json(member)["name"]), self.workspace.inner(member)
+            if kind == "assoc_type":
+                parts.append(f"type {name} = This::{name};")
+            elif kind == "assoc_const" and content["value"] is None:
+                parts.append(f"const {name}: {syntax.type(content['type'])} = This::{name};")
+            elif kind == "function" and not content["has_body"]:
+                value, generics = content["sig"], content["generics"]
+                inputs = ", ".join(f"{'self' if own == 'self' else '_'}: {syntax.type(each)}" for own, each in value["inputs"])
+                output = f" -> {syntax.type(value['output'])}" if value["output"] else ""
+                start = f"{'async ' * content['header']['is_async']}fn {name}{declare(syntax.parameters(generics))}"
+                body = "async { loop {} }" if output.startswith(" -> impl Future") else "loop {}"
+                parts.append(f"{start}({inputs}){output}{syntax.conditions(generics)} {{ {body} }}")
+        declared = declare([*syntax.parameters(inner["generics"]), f"This: {bound}"])
+        block = f"impl{declared} {bound} for Own<This> where Self: {syntax.bounds(inner['bounds'])} {{ {' '.join(parts)} }}"
+        return f"{{ struct Own<This>(This); {block} }}"
 
     def members(self, item: Item) -> list[Item]:
         return self.workspace.children(item, self.workspace.inner(item)[1]["items"])
@@ -219,9 +243,10 @@ class Module:
         except Unnameable:
             return
         syntax, more = replace(syntax, own_type=own_type), ("'this",) * ("'this" in own_type)
+        owner = own_type if own_type.isidentifier() else f"<{own_type}>"
         for member in self.members(block):
             kind, content = self.workspace.inner(member)
-            path = f"{own_type if own_type.isidentifier() else f'<{own_type}>'}::{identifier(self.workspace.json(member)['name'])}"
+            path = f"{owner}::{identifier(self.workspace.json(member)['name'])}"
             if kind == "function":
                 self.function(syntax, path, content, inner["generics"], more)
             else:
@@ -258,7 +283,8 @@ class Module:
     def function(self, syntax: Syntax, path: str, inner: Json, outer: Json, more: tuple[str, ...] = ()) -> None:
         """Assigns a plain function to its pointer type. Any other is called by a function with the released signature."""
         header, generics = inner["header"], inner["generics"]
-        is_plain = not (more or outer["params"] or generics["params"] or header["is_async"] or "'impl_trait'" in str(inner["sig"]))
+        is_opaque = header["is_async"] or "'impl_trait'" in str(inner["sig"])
+        is_plain = not (more or outer["params"] or generics["params"] or is_opaque)
         try:
             inputs, output, lifetimes = signature(replace(syntax, may_infer=is_plain), inner["sig"])
             declared = declare([*lifetimes, *syntax.parameters(outer), *more, *syntax.parameters(generics)])

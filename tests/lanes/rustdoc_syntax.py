@@ -6,12 +6,14 @@ from rustdoc_index import Json, Workspace, tagged
 
 PRELUDE = {
     f"std::{path}"
-    for path in """boxed::Box clone::Clone cmp::Eq cmp::Ord cmp::PartialEq cmp::PartialOrd convert::AsMut convert::AsRef convert::From
-    convert::Into convert::TryFrom default::Default future::Future iter::DoubleEndedIterator iter::ExactSizeIterator iter::Extend
-    iter::FromIterator iter::IntoIterator iter::Iterator marker::Copy marker::Send marker::Sized marker::Sync marker::Unpin ops::Fn
-    ops::FnMut ops::FnOnce option::Option result::Result string::String string::ToString vec::Vec""".split()
+    for path in """
+        boxed::Box clone::Clone cmp::Eq cmp::Ord cmp::PartialEq cmp::PartialOrd convert::AsMut convert::AsRef convert::From
+        convert::Into convert::TryFrom default::Default future::Future iter::DoubleEndedIterator iter::ExactSizeIterator
+        iter::Extend iter::FromIterator iter::IntoIterator iter::Iterator marker::Copy marker::Send marker::Sized marker::Sync
+        marker::Unpin ops::Fn ops::FnMut ops::FnOnce option::Option result::Result string::String string::ToString vec::Vec
+    """.split()
 }
-KEYWORDS = {"as", "async", "box", "final", "fn", "gen", "in", "loop", "match", "mod", "move", "ref", "static", "type", "use", "where"}
+KEYWORDS = set("as async box final fn gen in loop match mod move ref static type use where".split())
 
 
 class Unnameable(Exception):
@@ -63,7 +65,7 @@ class Syntax:
     may_infer: bool = False
 
     def lifetime(self, name: str | None) -> str:
-        if name in (None, "'_"):
+        if name is None or name == "'_":
             return self.elided or name or ""
         return name if name == "'static" else self.named or name
 
@@ -129,11 +131,11 @@ class Syntax:
 
     def argument(self, value: Json) -> str:
         kind, inner = tagged(value)
-        return self.lifetime(inner) if kind == "lifetime" else self.type(inner) if kind == "type" else inner["expr"]
+        return self.lifetime(inner) if kind == "lifetime" else self.type(inner) if kind == "type" else str(inner["expr"])
 
     def constraint(self, value: Json) -> str:
         kind, inner = tagged(value["binding"])
-        return value["name"] + (f" = {self.argument(inner)}" if kind == "equality" else f": {self.bounds(inner)}")
+        return f"{value['name']} = {self.argument(inner)}" if kind == "equality" else f"{value['name']}: {self.bounds(inner)}"
 
     def bounds(self, values: list[Json]) -> str:
         return " + ".join(map(self.bound, values))
@@ -144,7 +146,7 @@ class Syntax:
             return self.lifetime(inner)
         if kind == "use":
             return f"use<{', '.join(self.lifetime(name) if kind == 'lifetime' else name for kind, name in map(tagged, inner))}>"
-        return self.binder(inner["generic_params"]) + "?" * (inner["modifier"] == "maybe") + self.path(inner["trait"])
+        return f"{self.binder(inner['generic_params'])}{'?' * (inner['modifier'] == 'maybe')}{self.path(inner['trait'])}"
 
     def binder(self, parameters: list[Json]) -> str:
         return f"for<{', '.join(each['name'] for each in parameters)}> " if parameters else ""

@@ -7,7 +7,8 @@
 //! |---|---|
 //! | A name is not found, or is private. | Put it back. If it has moved, leave a `pub use` at the old path. |
 //! | Types differ, or a trait is missing. | Restore the signature, field or trait. Give the new form a new name. |
-//! | It is in `no_new_variant!` or `no_new_field!`. | Put the new thing into a new type. `#[non_exhaustive]` breaks the same programs. |
+//! | An implementation of a trait lacks an item. | Give the trait's new item a default. |
+//! | It is in `no_new_variant!` or `no_new_field!`. | Put the new thing into a new type. Add no `#[non_exhaustive]` either. |
 //!
 //! `tests/lanes/released_rust.py` writes those files for each release. `tests/lanes/released_breaks.py` shows that they can fail.
 
