@@ -73,7 +73,7 @@ fn no_two_files_of_the_broker_import_each_other() {
 #[test]
 fn packages_depend_on_each_other_in_one_direction() {
     for (package, _) in packages::DIRECTIONS {
-        let edges = if *package == "ottla-core" { "normal,build,dev" } else { "normal,build" };
+        let edges = if packages::CORE.contains(package) { "normal,build,dev" } else { "normal,build" };
         expect_none(package, &packages::wrong_directions(package, &packages::resolved(package, edges)));
     }
 }
@@ -174,5 +174,9 @@ fn plain_cargo_test_has_every_package_of_the_product() {
     };
     let (mut left_out, tested) = (list("members"), list("default-members"));
     left_out.retain(|member| !tested.contains(member));
-    assert_eq!(left_out, ["core", "net", "tests/oracle"], "add the new package to `default-members`");
+    assert_eq!(
+        left_out,
+        ["core", "core/base", "core/replica", "core/controller", "core/coordinator", "net", "tests/oracle"],
+        "add the new package to `default-members`"
+    );
 }

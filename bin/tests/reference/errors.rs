@@ -3,13 +3,13 @@
 //! The test generates the table of error codes in the book's page `errors.md`, except for the column "meaning". The source code
 //! has no text for that column, so write it by hand for each new error code.
 
-use super::{expect, read, section, sources, with_generated};
+use super::{core_sources, expect, read, section, sources, with_generated};
 use ottla_core::protocol::ErrorCode;
 use std::collections::BTreeSet;
 
 #[test]
 fn the_book_explains_every_error_of_the_broker() {
-    let (page, code) = (read("errors.md"), [sources("core/src"), sources("net/src")].concat());
+    let (page, code) = (read("errors.md"), [core_sources(), sources("net/src")].concat());
     let uses = code.iter().flat_map(|(_, text)| text.split("ErrorCode::").skip(1));
     let named: BTreeSet<&str> = uses.filter_map(|rest| rest.split(|letter: char| !letter.is_alphanumeric()).next()).collect();
     let mut errors: Vec<ErrorCode> =

@@ -74,3 +74,10 @@ fn sources(folder: &str) -> Vec<(String, String)> {
     found.sort();
     found
 }
+
+/// The same for the five crates of the core.
+fn core_sources() -> Vec<(String, String)> {
+    ["base/src", "replica/src", "controller/src", "coordinator/src", "src"]
+        .map(|folder| sources(&format!("core/{folder}")))
+        .concat()
+}

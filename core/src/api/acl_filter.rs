@@ -1,13 +1,9 @@
 //! Reads the filters of DescribeAcls and DeleteAcls.
 
+use super::{ANY, MATCH};
 use crate::controller::Refusal;
 use crate::protocol::{ErrorCode, Text};
 use crate::security::{AclFilter, Operation, PatternType, Permission, ResourceType};
-
-/// In a filter, this number of a type, operation or permission matches all.
-pub const ANY: i8 = 1;
-/// This pattern type selects all ACLs that cover a resource.
-pub const MATCH: i8 = 2;
 
 /// The filter with this resource type, pattern type, operation and permission, and with this name, principal and host.
 pub(super) fn read(codes: [i8; 4], texts: [&Option<Text>; 3]) -> Result<AclFilter, Refusal> {

@@ -9,16 +9,12 @@
 //! `tests/golden`.
 
 use super::{View, acl_filter};
+use super::{WHY, WHY_ALLOWED};
 use crate::controller::Refusal;
 use crate::protocol::ErrorCode;
 use crate::protocol::messages::describe_acls::response::{Acls, Resources};
 use crate::protocol::messages::describe_acls::{DescribeAclsRequest, DescribeAclsResponse};
 use crate::security::{Acl, Decision, Identity, Operation, Proof, Requester, ResourceType};
-
-/// The pattern type that asks for a decision.
-pub const WHY: i8 = 100;
-/// The beginning of the message for [`WHY`] if the broker allows the operation.
-pub const WHY_ALLOWED: &str = "ALLOWED";
 
 /// Answers a request.
 #[must_use]

@@ -3,6 +3,7 @@
 //! The lag is the number of unfinished offsets. Only the partitions' leaders know where their logs end, so the broker asks them
 //! after the coordinator has answered.
 
+use super::SHARE_COUNTS;
 use super::questions::{Answers, Questions, expect, for_each, refuse_repeated, to_group, with_answers};
 use super::share_offsets::{outcome, question};
 use super::{TopicKey, View};
@@ -13,11 +14,6 @@ use crate::protocol::{ErrorCode, Uuid};
 use crate::security::{Operation, ResourceType};
 use crate::share::{Progress, Standing};
 use crate::sorted::SortedMap;
-
-/// Ottla's extension for its own tools. If a DescribeShareGroupOffsets request also names this group, the start offsets are exact,
-/// and each has a message such as `locked=3 dead=7`. Otherwise they are one acknowledgement behind, as in Kafka. The response has
-/// no entry for this group.
-pub const SHARE_COUNTS: &str = "__ottla_counts";
 
 /// A response that lacks the lags.
 #[derive(Debug, Default)]

@@ -131,11 +131,9 @@ pub(crate) mod verification;
 mod view;
 pub(crate) mod write_txn_markers;
 
-pub use acl_filter::{ANY, MATCH};
-pub use describe_acls::{WHY, WHY_ALLOWED};
-pub use describe_share_group_offsets::SHARE_COUNTS;
 pub use gate::{Gate, Need};
 pub use intake::{RecodePlan, ToValidate};
+pub use ottla_base::request_values::{ANY, MATCH, SHARE_COUNTS, WHY, WHY_ALLOWED};
 pub use plan::{Notes, Plan};
 pub use served::{Api, Ask, AtOnce, ControllerJob, CoordinatorJob, SERVED, Served, served};
 pub(crate) use view::CONTROLLER_LISTENER;

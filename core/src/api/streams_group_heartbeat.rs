@@ -34,3 +34,7 @@ pub(crate) fn respond(_view: &View<'_>, request: &Request, answers: Answers) -> 
         invalid.flatten().unwrap_or_else(|| Response { error_code: error.code(), ..Response::default() })
     })
 }
+
+#[cfg(test)]
+#[path = "streams_group_heartbeat_tests.rs"]
+mod tests;

@@ -12,7 +12,6 @@
 
 use super::Asker;
 use crate::ids::{Index, Offset, Term};
-use crate::protocol::ErrorCode;
 use std::collections::VecDeque;
 
 /// A batch in the log, and who waits for it.
@@ -28,29 +27,6 @@ pub struct Appended {
     pub base_offset: Offset,
     /// The timestamp of a batch that an idempotent producer sent before; `None` for a new one.
     pub repeated_ms: Option<i64>,
-}
-
-/// How an append ended for its asker.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum AppendEnd {
-    /// The batch is in the log, as far as the asker wanted to wait.
-    Done {
-        /// Kafka offset of the first record.
-        base_offset: Offset,
-        /// As [`Appended::repeated_ms`].
-        repeated_ms: Option<i64>,
-    },
-    /// The batch is committed, but fewer replicas are in sync than the topic demands.
-    TooFewInSync {
-        /// Kafka offset of the first record.
-        base_offset: Offset,
-        /// As [`Appended::repeated_ms`].
-        repeated_ms: Option<i64>,
-    },
-    /// The batch does not follow the last one of its producer, or its condition has failed. It is not in the log.
-    Refused(ErrorCode),
-    /// This broker can't append any more, or does not know whether the batch stays in the log.
-    Lost(ErrorCode),
 }
 
 /// The waiting askers of one partition.

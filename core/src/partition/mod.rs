@@ -2,7 +2,6 @@
 //! partition in the cluster.
 
 mod acks;
-mod asker;
 mod leader_table;
 mod offline_table;
 #[expect(clippy::module_inception, reason = "one main type per file, and this is the folder's")]
@@ -13,10 +12,10 @@ mod producers;
 mod round;
 mod traffic;
 
-pub use acks::{AckQueue, AppendEnd, Appended};
-pub use asker::Asker;
+pub use acks::{AckQueue, Appended};
 pub use leader_table::{LeaderTable, Leadership, REPEAT_MS, SPREAD_MS, Tell};
 pub use offline_table::OfflineTable;
+pub use ottla_base::asker::{AppendEnd, Asker};
 pub use partition::{Acks, Partition, PendingBatch};
 pub use partitions::Partitions;
 pub(crate) use producer_expiry::ExpirySchedule;

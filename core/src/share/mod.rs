@@ -19,13 +19,12 @@
 pub(crate) mod acknowledgement;
 pub(crate) mod dead_letters;
 pub(crate) mod delivery;
-mod progress;
 pub(crate) mod read_ahead;
 pub(crate) mod sessions;
 pub(crate) mod share_partition;
 pub(crate) mod window;
 
-pub use progress::{Cause, Progress, ProgressRecord, Standing, Unfinished};
+pub use ottla_base::share_progress::{Cause, Progress, ProgressRecord, Standing, Unfinished};
 
 /// An error for a client, with its message. An empty message is null.
 pub(crate) type Fault = (crate::protocol::ErrorCode, &'static str);

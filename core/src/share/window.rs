@@ -114,7 +114,9 @@ impl Window {
                 Some(_) | None => unfinished.push(Unfinished { offsets: *first..span.end, count: span.count, standing }),
             }
         }
-        Progress { stamp: 0, leader_epoch, end: self.end, dead: self.dead_total, unfinished, late_start: None }
+        let mut progress = Progress::at(self.end).stamped(0, leader_epoch);
+        (progress.dead, progress.unfinished) = (self.dead_total, unfinished);
+        progress
     }
 
     pub(crate) fn revision(&self) -> u64 {

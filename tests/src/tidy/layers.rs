@@ -8,12 +8,14 @@
 //! console and the command line, which [`BINARY_LAYERS`] lists.
 
 use super::rust_text::{code_only, without_tests};
+use super::tree::CORE;
 use super::{Findings, Tree};
 
 /// The layers from the bottom up. `output` speaks of disks, peers and what is worked on beside the core; `input` carries
 /// requests, so it lies above `api`.
 pub const LAYERS: &[&[&str]] = &[
     &["protocol", "ids", "time", "random", "disk", "limits", "error", "mutant", "golden", "tracked", "sorted"],
+    &["asker", "levels", "members", "moves", "request_values", "sequence", "share_progress", "voters"],
     &["record", "config"],
     &["security", "log"],
     &["remote"],
@@ -36,8 +38,8 @@ const ROOT_NAMES: &[(&str, &str)] =
 #[must_use]
 pub fn upward_imports(tree: &Tree) -> Findings {
     let mut findings = Findings::new();
-    for file in tree.select("core/src/", ".rs") {
-        let inner = file.path.trim_start_matches("core/src/");
+    for (folder, file) in CORE.iter().flat_map(|folder| tree.select(folder, ".rs").map(move |file| (folder, file))) {
+        let inner = file.path.trim_start_matches(folder);
         if inner == "lib.rs" {
             continue;
         }
@@ -137,7 +139,7 @@ mod tests {
 
     #[test]
     fn an_upward_import_is_found_however_it_is_written() {
-        check("core/src/log/mod.rs", "use crate::raft::RaftGroup;", 1);
+        check("core/replica/src/log/mod.rs", "use crate::raft::RaftGroup;", 1);
         check("core/src/log/a.rs", "use crate::{ids::Offset, raft::{A, B}, broker};", 2);
         check("core/src/log/a.rs", "fn a() { crate::broker::b(); }", 1);
         check("core/src/record/mod.rs", "use crate::Broker;", 1);

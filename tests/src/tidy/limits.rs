@@ -6,7 +6,7 @@ use super::{Findings, Tree};
 
 /// The files with limits.
 const FILES: [&str; 5] = [
-    "core/src/limits.rs",
+    "core/base/src/limits.rs",
     "net/src/limits.rs",
     "bin/registry/src/limits.rs",
     "bin/sql/engine/src/limits.rs",
@@ -54,16 +54,16 @@ mod tests {
 
     #[test]
     fn a_limit_without_a_test_and_a_needless_exception_are_found() {
-        let bounds = ("core/src/limits.rs", "/// A.\npub const A_MAX: u64 = 1;\npub const B_MAX: u64 = 2;\n");
+        let bounds = ("core/base/src/limits.rs", "/// A.\npub const A_MAX: u64 = 1;\npub const B_MAX: u64 = 2;\n");
         let used = ("core/src/a.rs", "use A_MAX;\n#[cfg(test)]\nmod tests {\n    B_MAX; AA_MAX; A_MAXIMUM;\n}\n");
         let tree = Tree::planted(&[bounds, used]);
         assert_eq!(
             untested(&tree, &[]),
-            ["core/src/limits.rs: A_MAX needs a test that names it and shows what happens at this limit"]
+            ["core/base/src/limits.rs: A_MAX needs a test that names it and shows what happens at this limit"]
         );
         assert_eq!(untested(&tree, &[("A_MAX", "why")]), Findings::new());
         let needless = untested(&tree, &[("A_MAX", "why"), ("B_MAX", "why"), ("C_MAX", "why")]);
-        assert_eq!(needless, ["core/src/limits.rs: B_MAX has a test, so remove its exception", "there is no bound C_MAX"]);
+        assert_eq!(needless, ["core/base/src/limits.rs: B_MAX has a test, so remove its exception", "there is no bound C_MAX"]);
         let tested = ("net/src/a_tests.rs", "A_MAX");
         assert_eq!(untested(&Tree::planted(&[bounds, used, tested]), &[]), Findings::new());
     }

@@ -1,5 +1,5 @@
-//! Checks the dependencies between Ottla's packages, as cargo resolves them. Of our packages, `core` depends only on `protocol`,
-//! and `net` on `core`. `sim` and `bin` depend on `net`, `core` and `registry`, which knows no broker. No package depends on `tests`. The simulator's runtime and
+//! Checks the dependencies between Ottla's packages, as cargo resolves them. The five crates of the core depend only on each other and
+//! on `protocol`, and `net` on `core`. `sim` and `bin` depend on `net`, `core` and `registry`, which knows no broker. No package depends on `tests`. The simulator's runtime and
 //! the deliberate bugs never get into the broker's binary.
 //!
 //! The dependencies of each package come from `cargo tree --frozen`, which resolves that package alone, as `cargo build -p` does.
@@ -17,6 +17,9 @@ pub struct Package {
     pub features: Vec<String>,
 }
 
+/// The five crates of the core.
+pub const CORE: [&str; 5] = ["ottla-base", "ottla-replica", "ottla-controller", "ottla-coordinator", "ottla-core"];
+
 /// Our packages, and the ones among them that each may depend on. It may also depend on all that those may.
 pub const DIRECTIONS: &[(&str, &[&str])] = &[
     ("ottla-protocol", &[]),
@@ -26,7 +29,11 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
     ("ottla-history", &[]),
     ("ottla-formats", &[]),
     ("ottla-registry", &["ottla-formats"]),
-    ("ottla-core", &["ottla-protocol"]),
+    ("ottla-base", &["ottla-protocol"]),
+    ("ottla-replica", &["ottla-base"]),
+    ("ottla-controller", &["ottla-base"]),
+    ("ottla-coordinator", &["ottla-controller"]),
+    ("ottla-core", &["ottla-coordinator", "ottla-replica"]),
     ("ottla-journal", &["ottla-core"]),
     ("ottla-net", &["ottla-core"]),
     ("ottla-sim", &["ottla-journal", "ottla-plan", "ottla-history", "ottla-registry", "ottla-net"]),
@@ -144,7 +151,7 @@ fn is_inside_madsim(package: &str, other: &str) -> bool {
 /// Whether this build contains the deliberate bugs.
 #[must_use]
 pub fn has_mutants(resolved: &[Package]) -> bool {
-    resolved.iter().any(|package| package.name == "ottla-core" && package.features.iter().any(|f| f == "mutants"))
+    resolved.iter().any(|package| CORE.contains(&package.name.as_str()) && package.features.iter().any(|f| f == "mutants"))
 }
 
 #[cfg(test)]

@@ -6,16 +6,17 @@
 //! field, other code must use that field.
 
 use super::rust_text::{has_word, without_tests};
+use super::tree::CORE;
 use super::{Findings, Tree};
 use ottla_core::config::Setting;
 
 /// The files with the tables. Their names of settings do not count as uses.
 const TABLES: [&str; 3] =
-    ["core/src/config/broker_table.rs", "core/src/config/topic_table.rs", "core/src/config/other_tables.rs"];
+    ["core/base/src/config/broker_table.rs", "core/base/src/config/topic_table.rs", "core/base/src/config/other_tables.rs"];
 /// The file that resolves topic settings. Elsewhere, the same name may mean a broker setting.
-const OF_TOPICS: &str = "core/src/config/topic_settings.rs";
+const OF_TOPICS: &str = "core/base/src/config/topic_settings.rs";
 /// Structs with settings as fields, and their files.
-const PARSED: [(&str, &str); 2] = [(OF_TOPICS, "TopicSettings"), ("core/src/config/broker_settings.rs", "BrokerSettings")];
+const PARSED: [(&str, &str); 2] = [(OF_TOPICS, "TopicSettings"), ("core/base/src/config/broker_settings.rs", "BrokerSettings")];
 
 /// Settings that code names without using their values, each with the reason.
 pub const NAMED_ONLY: &[(&str, &str)] = &[
@@ -57,8 +58,9 @@ impl From<&Setting> for Documented {
 /// Finds settings about which the table and the code disagree, and exceptions in `named_only` that are no longer needed.
 #[must_use]
 pub fn untrue(tree: &Tree, brokers: &[Documented], topics: &[Documented], named_only: &[(&str, &str)]) -> Findings {
-    let code: Vec<(&str, &str)> = ["core/src/", "net/src/", "bin/"]
+    let code: Vec<(&str, &str)> = CORE
         .iter()
+        .chain(&["net/src/", "bin/"])
         .flat_map(|folder| tree.select(folder, ".rs"))
         .filter(|file| {
             !TABLES.contains(&file.path.as_str()) && !file.path.ends_with("tests.rs") && !file.path.contains("/tests/")
@@ -92,7 +94,7 @@ pub fn untrue(tree: &Tree, brokers: &[Documented], topics: &[Documented], named_
         let fields = text.split_once(&format!("pub struct {name} {{")).map_or("", |(_, rest)| rest);
         let fields = fields.lines().take_while(|line| *line != "}").filter_map(|line| line.trim().strip_prefix("pub "));
         for field in fields.filter_map(|line| line.split_once(':')).map(|(field, _)| field) {
-            let is_looked_at = |(path, text): &(&str, &str)| !path.starts_with("core/src/config/") && has_field(text, field);
+            let is_looked_at = |(path, text): &(&str, &str)| !path.starts_with("core/base/src/config/") && has_field(text, field);
             if !code.iter().any(is_looked_at) {
                 findings.push(format!("{file}: {field} is parsed, but no code uses it"));
             }
@@ -142,6 +144,6 @@ mod tests {
     #[test]
     fn a_parsed_but_unused_setting_is_found() {
         let found = untrue(&tree("text(\"a.ms\")", "text(\"b\") a_ms .a_msx"), &[OTHER], &[TOPIC], &[]);
-        assert_eq!(found, ["core/src/config/topic_settings.rs: a_ms is parsed, but no code uses it"]);
+        assert_eq!(found, ["core/base/src/config/topic_settings.rs: a_ms is parsed, but no code uses it"]);
     }
 }

@@ -24,6 +24,9 @@ pub struct Tree {
     pub paths: Vec<String>,
 }
 
+/// The folders with the code of the core.
+pub const CORE: [&str; 5] = ["core/base/src/", "core/replica/src/", "core/controller/src/", "core/coordinator/src/", "core/src/"];
+
 /// The root of the workspace: the folder above this package.
 #[must_use]
 pub fn root() -> PathBuf {

@@ -1,0 +1,26 @@
+//! Defines the levels of the feature `ottla.version`.
+//!
+//! A *feature level* is a set of formats on disk and between brokers. A cluster writes the formats of a level only after it has
+//! finalized that level, which all its brokers must support. So in a rolling upgrade, brokers of the old and the new release can
+//! run together.
+//! - Level 0: the brokers are those of `controller.quorum.voters`, and the replicas of a partition never change.
+//! - Level 1: brokers join and leave, and replicas can move.
+//! - Level 2: the controller's log has ACLs, SCRAM users, delegation tokens and quotas.
+//! - Level 3: logs are compacted in pieces, and the index of a compacted file has a hash for each row.
+//! - Level 4: a data folder may have a journal, with records that its segments lack.
+//! - Level 5: logs have the records of share groups and streams groups, imported batches, and lists of remote segments.
+
+/// The highest level that this version knows.
+pub const LEVEL_MAX: u16 = 5;
+/// The first level with ACLs, users, tokens and quotas.
+pub const ACCESS_LEVEL: u16 = 2;
+/// The first level with the formats for compaction in pieces and for the repair of damage.
+pub const HEALING_LEVEL: u16 = 3;
+/// The first level with a journal.
+pub const JOURNAL_LEVEL: u16 = 4;
+/// The first level with share groups and streams groups.
+pub const SHARE_LEVEL: u16 = 5;
+/// The first level with imported batches and tiered storage.
+pub const REMOTE_LEVEL: u16 = 5;
+/// Kafka's tools show the level as a feature with this name.
+pub const LEVEL_FEATURE: &str = "ottla.version";

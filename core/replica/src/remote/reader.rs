@@ -1,0 +1,149 @@
+//! [`RemoteReader`]: finds remote records by offset or by time, for all requests of a broker.
+//!
+//! A read returns at once. If it needs an object that is not in memory, it says so, and the request waits as it would for new
+//! records. So a slow store holds up neither the other partitions of that request, nor its deadline.
+
+use super::cache::{Cache, Content, ObjectKey};
+use super::index::{ObjectRow, RemoteIndex};
+use crate::ids::{LogId, Offset};
+use crate::log::{AbortedTransaction, RecordRun, RemoteLog, RemoteSegment};
+use crate::protocol::ErrorCode;
+use crate::time::Instant;
+use core::cell::{RefCell, RefMut};
+
+/// A consumer's next objects that load while it reads one. One connection to S3 gives less than 100 MB/s.
+const READ_AHEAD_OBJECTS: usize = 8;
+
+/// The reader of one broker. Handlers only have a shared view of the broker, so the cache is in a cell. No invariant of the
+/// partitions depends on it.
+#[derive(Debug, Default)]
+#[doc(hidden)]
+pub struct RemoteReader(RefCell<Cache>);
+
+/// The remote part of one partition.
+#[derive(Clone, Copy, Debug)]
+#[doc(hidden)]
+pub struct Tier<'a> {
+    pub log_id: LogId,
+    pub log: &'a RemoteLog,
+}
+
+/// One or more whole batches, all below the last stable offset.
+#[derive(Debug)]
+#[doc(hidden)]
+pub struct RemoteRecords {
+    pub run: RecordRun,
+    /// The aborted transactions among them.
+    pub aborted: Vec<AbortedTransaction>,
+}
+
+/// Why a read has no records.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[doc(hidden)]
+pub enum Unread {
+    /// The broker wakes the partition's requests when the object has arrived.
+    Loading,
+    /// The store is away, or the object is missing or damaged.
+    Failed(ErrorCode),
+    /// The store has no such record before a gap or the end of the list. The reader goes on in the local log.
+    Passed,
+}
+
+impl RemoteReader {
+    #[doc(hidden)]
+    pub fn cache(&self) -> RefMut<'_, Cache> {
+        self.0.borrow_mut()
+    }
+
+    /// The batch with the record `from` or the next one, and as many further batches as fit into `bytes_max`.
+    #[doc(hidden)]
+    pub fn read(&self, now: Instant, tier: Tier<'_>, from: Offset, bytes_max: u32) -> Result<RemoteRecords, Unread> {
+        // Callers ask only for offsets before the local log, so a gap means that damage has cost the list a segment.
+        if tier.log.first_offset().is_some_and(|first| first <= from) && !tier.log.covers(from) {
+            return Err(Unread::Failed(ErrorCode::CorruptMessage));
+        }
+        let (segment, row) = match self.find(now, tier, from, i64::MIN) {
+            Err(Unread::Passed) if tier.log.gap_or_end(from) < tier.log.end() => Err(Unread::Failed(ErrorCode::CorruptMessage)),
+            found => found,
+        }?;
+        let records = self.take(now, tier, (segment, row), from, bytes_max)?;
+        self.read_ahead(now, tier, row.end);
+        Ok(records)
+    }
+
+    /// The rest of the first object from `from` on that may have a record of this time or a later one.
+    #[doc(hidden)]
+    pub fn read_at_time(&self, now: Instant, tier: Tier<'_>, from: Offset, time: i64) -> Result<RecordRun, Unread> {
+        Ok(self.take(now, tier, self.find(now, tier, from, time)?, from, u32::MAX)?.run)
+    }
+
+    /// The same for the object with the newest record. An object that begins before `from` comes first, because its greatest
+    /// timestamp may be that of a deleted record.
+    #[doc(hidden)]
+    pub fn read_newest(&self, now: Instant, tier: Tier<'_>, from: Offset, mut time: i64) -> Result<RecordRun, Unread> {
+        let (segment, row) = self.find(now, tier, from, time)?;
+        if row.base >= from {
+            let here =
+                self.with_index(now, tier, segment, |index| index.after(from).iter().map(|row| row.max_timestamp).max())?;
+            time = tier.log.after(segment.end).iter().map(|later| later.max_timestamp).chain(here).fold(time, i64::max);
+        }
+        self.read_at_time(now, tier, from, time)
+    }
+
+    fn find<'a>(&self, now: Instant, tier: Tier<'a>, from: Offset, time: i64) -> Result<(&'a RemoteSegment, ObjectRow), Unread> {
+        for segment in tier.log.until_gap(from).filter(|segment| segment.max_timestamp >= time) {
+            let first = |index: &RemoteIndex| index.after(from).iter().find(|row| row.max_timestamp >= time).copied();
+            if let Some(row) = self.with_index(now, tier, segment, first)? {
+                return Ok((segment, row));
+            }
+        }
+        Err(Unread::Passed)
+    }
+
+    fn with_index<T>(
+        &self,
+        now: Instant,
+        tier: Tier<'_>,
+        segment: &RemoteSegment,
+        look: impl FnOnce(&RemoteIndex) -> T,
+    ) -> Result<T, Unread> {
+        let content = self.cache().get(now, ObjectKey::of_index(tier.log_id, segment))?;
+        let Content::Index(index) = &*content else { unreachable!("the key is that of an index") };
+        Ok(look(index))
+    }
+
+    fn take(
+        &self,
+        now: Instant,
+        tier: Tier<'_>,
+        (segment, row): (&RemoteSegment, ObjectRow),
+        from: Offset,
+        bytes_max: u32,
+    ) -> Result<RemoteRecords, Unread> {
+        let key = ObjectKey::of_batches(tier.log_id, segment, &row);
+        let content = self.cache().get(now, key)?;
+        let Content::Batches(bytes, ends) = &*content else { unreachable!("the key is that of batches") };
+        let (before, rest) = ends.split_at(ends.partition_point(|(end, _)| *end <= from));
+        let start = before.last().map_or(0, |(_, position)| *position);
+        let count = rest.partition_point(|(_, position)| (position - start) as u64 <= u64::from(bytes_max)).max(1);
+        let (end, stop) = rest[count - 1];
+        if count == rest.len() {
+            self.cache().release(key);
+        }
+        let aborted = self.with_index(now, tier, segment, |index| index.aborted_within(from, end))?;
+        Ok(RemoteRecords { run: RecordRun { slices: vec![bytes.slice(start..stop)], bytes: stop - start }, aborted })
+    }
+
+    fn read_ahead(&self, now: Instant, tier: Tier<'_>, from: Offset) -> Option<()> {
+        let (mut cache, mut left) = (self.cache(), READ_AHEAD_OBJECTS);
+        for segment in tier.log.after(from).iter().take(READ_AHEAD_OBJECTS) {
+            let content = cache.get_ahead(now, ObjectKey::of_index(tier.log_id, segment))?;
+            let Ok(Content::Index(index)) = content.as_deref() else { continue };
+            for row in index.after(from) {
+                left = left.checked_sub(1)?;
+                drop(cache.get_ahead(now, ObjectKey::of_batches(tier.log_id, segment, row))?);
+            }
+        }
+        Some(())
+    }
+}
