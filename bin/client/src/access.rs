@@ -4,7 +4,7 @@
 //! The cluster stores a role only as ACLs. The role's permissions are the ACLs of the principal `Role:NAME`. A user is a member
 //! of the role if an ACL allows it ALL on the resource of type USER with the name `Role:NAME`.
 
-use ottla_core::security::{Acl, AclFilter, Operation, PatternType, Permission, ROLE, ResourceType, WILDCARD};
+use ottla_base::security::{Acl, AclFilter, Operation, PatternType, Permission, ROLE, ResourceType, WILDCARD};
 
 /// Says how to turn ACLs on.
 pub const NO_AUTHORIZER: &str = "the brokers check no ACLs; set \

@@ -3,12 +3,12 @@
 
 use super::access::word;
 use super::{Client, Failure, Target};
-use ottla_core::api::{ANY, MATCH, WHY, WHY_ALLOWED};
-use ottla_core::protocol::Text;
-use ottla_core::protocol::messages::create_acls::{self, CreateAclsRequest};
-use ottla_core::protocol::messages::delete_acls::{self, DeleteAclsRequest};
-use ottla_core::protocol::messages::describe_acls::DescribeAclsRequest;
-use ottla_core::security::{Acl, AclFilter, Operation, PatternType, Permission, ResourceType, WILDCARD};
+use ottla_base::protocol::Text;
+use ottla_base::protocol::messages::create_acls::{self, CreateAclsRequest};
+use ottla_base::protocol::messages::delete_acls::{self, DeleteAclsRequest};
+use ottla_base::protocol::messages::describe_acls::DescribeAclsRequest;
+use ottla_base::request_values::{ANY, MATCH, WHY, WHY_ALLOWED};
+use ottla_base::security::{Acl, AclFilter, Operation, PatternType, Permission, ResourceType, WILDCARD};
 use std::collections::BTreeSet;
 
 /// A broker's decision about one operation.

@@ -1,13 +1,13 @@
 //! Sends admin requests. Each method sends one request to the right broker, and retries it as [`Client::persist`] does.
 
 use super::{Client, Failure, Target};
-use ottla_core::protocol::Text;
-use ottla_core::protocol::messages::create_partitions::{self, CreatePartitionsRequest};
-use ottla_core::protocol::messages::create_topics::{self, CreateTopicsRequest};
-use ottla_core::protocol::messages::delete_records::{self, DeleteRecordsRequest};
-use ottla_core::protocol::messages::delete_topics::{self, DeleteTopicsRequest};
-use ottla_core::protocol::messages::describe_configs::{self, DescribeConfigsRequest};
-use ottla_core::protocol::messages::incremental_alter_configs::{self, IncrementalAlterConfigsRequest};
+use ottla_base::protocol::Text;
+use ottla_base::protocol::messages::create_partitions::{self, CreatePartitionsRequest};
+use ottla_base::protocol::messages::create_topics::{self, CreateTopicsRequest};
+use ottla_base::protocol::messages::delete_records::{self, DeleteRecordsRequest};
+use ottla_base::protocol::messages::delete_topics::{self, DeleteTopicsRequest};
+use ottla_base::protocol::messages::describe_configs::{self, DescribeConfigsRequest};
+use ottla_base::protocol::messages::incremental_alter_configs::{self, IncrementalAlterConfigsRequest};
 
 /// Kafka's numbers for the operations on a setting.
 const SET: i8 = 0;

@@ -1,17 +1,17 @@
 //! Requests that change the cluster: its controllers, its brokers, its feature level, and the assignment of replicas.
 
 use super::{Client, Failure, Target};
-use ottla_core::controller::balancer::Move;
-use ottla_core::controller::{LEVEL_FEATURE, LEVEL_MAX};
-use ottla_core::protocol::messages::add_raft_voter::AddRaftVoterRequest;
-use ottla_core::protocol::messages::alter_partition_reassignments::AlterPartitionReassignmentsRequest;
-use ottla_core::protocol::messages::alter_partition_reassignments::request::{Partitions, Topics};
-use ottla_core::protocol::messages::describe_quorum::{self, DescribeQuorumRequest};
-use ottla_core::protocol::messages::list_partition_reassignments::{self, ListPartitionReassignmentsRequest};
-use ottla_core::protocol::messages::remove_raft_voter::RemoveRaftVoterRequest;
-use ottla_core::protocol::messages::unregister_broker::UnregisterBrokerRequest;
-use ottla_core::protocol::messages::update_features::UpdateFeaturesRequest;
-use ottla_core::protocol::messages::update_features::request::FeatureUpdates;
+use ottla_base::levels::{LEVEL_FEATURE, LEVEL_MAX};
+use ottla_base::moves::Move;
+use ottla_base::protocol::messages::add_raft_voter::AddRaftVoterRequest;
+use ottla_base::protocol::messages::alter_partition_reassignments::AlterPartitionReassignmentsRequest;
+use ottla_base::protocol::messages::alter_partition_reassignments::request::{Partitions, Topics};
+use ottla_base::protocol::messages::describe_quorum::{self, DescribeQuorumRequest};
+use ottla_base::protocol::messages::list_partition_reassignments::{self, ListPartitionReassignmentsRequest};
+use ottla_base::protocol::messages::remove_raft_voter::RemoveRaftVoterRequest;
+use ottla_base::protocol::messages::unregister_broker::UnregisterBrokerRequest;
+use ottla_base::protocol::messages::update_features::UpdateFeaturesRequest;
+use ottla_base::protocol::messages::update_features::request::FeatureUpdates;
 
 /// Partitions in one request for reassignments.
 const MOVES_PER_REQUEST: usize = 500;

@@ -1,10 +1,10 @@
 //! The committed offsets of a consumer group: fetches and commits them.
 
 use super::{Client, Failure, Target, TopicPartition};
+use ottla_base::protocol::Text;
+use ottla_base::protocol::messages::offset_commit::{self, OffsetCommitRequest, OffsetCommitResponse};
+use ottla_base::protocol::messages::offset_fetch::{self, OffsetFetchRequest};
 use ottla_client_core::offsets::{Committed, Committer, committed_request, read_committed, read_group};
-use ottla_core::protocol::Text;
-use ottla_core::protocol::messages::offset_commit::{self, OffsetCommitRequest, OffsetCommitResponse};
-use ottla_core::protocol::messages::offset_fetch::{self, OffsetFetchRequest};
 use std::collections::{BTreeMap, BTreeSet};
 
 impl Client {

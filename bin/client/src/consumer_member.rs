@@ -8,10 +8,10 @@ use super::heartbeats::Heartbeats;
 use super::member::{Member, Standing};
 use super::{Assignment, Client, Committed, Committer, Failure, Link, Retries, Target, TopicPartition};
 use crate::entropy::entropy;
-use ottla_core::protocol::messages::consumer_group_heartbeat::{
+use ottla_base::protocol::messages::consumer_group_heartbeat::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, request,
 };
-use ottla_core::protocol::{ErrorCode, Text, Uuid};
+use ottla_base::protocol::{ErrorCode, Text, Uuid};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;

@@ -1,8 +1,8 @@
 //! Finds group coordinators and transaction coordinators, and sends requests to them.
 
 use super::{Client, Failure, Target};
+use ottla_base::protocol::Request;
 use ottla_client_core::call::CoordinatorKey;
-use ottla_core::protocol::Request;
 
 impl Client {
     /// The id of the broker that coordinates a group. Asks once: a cluster without groups must first create the topic of their offsets.

@@ -1,9 +1,9 @@
 //! [`GroupType`]: describes groups of every type in one form, for programs that show them side by side.
 
 use super::{Assignment, Client, Failure, Group, GroupMember, Target};
-use ottla_core::protocol::messages::share_group_describe::{self, ShareGroupDescribeRequest};
-use ottla_core::protocol::messages::streams_group_describe::{self, StreamsGroupDescribeRequest};
-use ottla_core::protocol::{ErrorCode, Text};
+use ottla_base::protocol::messages::share_group_describe::{self, ShareGroupDescribeRequest};
+use ottla_base::protocol::messages::streams_group_describe::{self, StreamsGroupDescribeRequest};
+use ottla_base::protocol::{ErrorCode, Text};
 
 /// The type of a group. Each has its own request for descriptions.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]

@@ -6,12 +6,12 @@
 use super::Assignment;
 use super::classic_member::read_assignment;
 use super::{Client, Failure, GroupType, Target, TopicPartition};
-use ottla_core::protocol::messages::consumer_group_describe::{self, ConsumerGroupDescribeRequest};
-use ottla_core::protocol::messages::delete_groups::DeleteGroupsRequest;
-use ottla_core::protocol::messages::describe_groups::{self, DescribeGroupsRequest};
-use ottla_core::protocol::messages::list_groups::{ListGroupsRequest, response};
-use ottla_core::protocol::messages::offset_delete::{self, OffsetDeleteRequest};
-use ottla_core::protocol::{ErrorCode, Text};
+use ottla_base::protocol::messages::consumer_group_describe::{self, ConsumerGroupDescribeRequest};
+use ottla_base::protocol::messages::delete_groups::DeleteGroupsRequest;
+use ottla_base::protocol::messages::describe_groups::{self, DescribeGroupsRequest};
+use ottla_base::protocol::messages::list_groups::{ListGroupsRequest, response};
+use ottla_base::protocol::messages::offset_delete::{self, OffsetDeleteRequest};
+use ottla_base::protocol::{ErrorCode, Text};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A group with its members.

@@ -94,14 +94,14 @@ pub use link::Link;
 pub use log_offsets::ByLeader;
 pub use member::{Member, Standing};
 pub use mistake::tls_missing;
+pub use ottla_base::protocol;
+pub use ottla_base::record::{Codec, Draft, Record};
 pub use ottla_client_core as machines;
 pub use ottla_client_core::fetch::{Batch, Fetched};
 pub use ottla_client_core::offsets::{Committed, Committer, EARLIEST, LATEST, NEWEST, Place, Positions};
 pub use ottla_client_core::{
     Assignment, Failure, Flow, Found, Mistake, Notice, OutOfRange, Target, TopicPartition, printable, printable_lines,
 };
-pub use ottla_core::protocol;
-pub use ottla_core::record::{Codec, Draft, Record};
 pub use ottla_system::signals::Stop;
 pub use properties::{ClientFile, REGISTRY_URL, scram_login};
 pub use range_reader::{Piece, RangeReader};
@@ -119,8 +119,8 @@ pub use tunnel::{Tunnel, is_idle};
 pub use users::{Password, Remains};
 
 use listener::Listener;
-use ottla_core::protocol::messages::metadata::{MetadataRequest, MetadataResponse, request, response};
-use ottla_core::protocol::{ErrorCode, Request, Text};
+use ottla_base::protocol::messages::metadata::{MetadataRequest, MetadataResponse, request, response};
+use ottla_base::protocol::{ErrorCode, Request, Text};
 #[cfg(test)]
 use ottla_system::scratch;
 use ottla_system::{configuration, datetime, entropy, http_client, signals, text_file, tls, url};

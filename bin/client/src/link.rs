@@ -5,11 +5,11 @@
 
 use super::{Failure, Security, Stream, mistake, tunnel};
 use crate::signals::Stop;
+use ottla_base::limits::SASL_LOGIN_INTERVAL_MS_MIN;
+use ottla_base::protocol::messages::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
+use ottla_base::protocol::messages::sasl_handshake::SaslHandshakeRequest;
+use ottla_base::protocol::{ApiKey, Bytes, ErrorCode, Message, Request, Text, decode_response, encode_request};
 use ottla_client_core::{Outgoing, Response, versions};
-use ottla_core::limits::SASL_LOGIN_INTERVAL_MS_MIN;
-use ottla_core::protocol::messages::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
-use ottla_core::protocol::messages::sasl_handshake::SaslHandshakeRequest;
-use ottla_core::protocol::{ApiKey, Bytes, ErrorCode, Message, Request, Text, decode_response, encode_request};
 use std::collections::BTreeMap;
 use std::io::{Error, ErrorKind, Read};
 use std::net::{TcpStream, ToSocketAddrs};

@@ -1,8 +1,8 @@
 //! Asks partition leaders for offsets: the earliest, the latest, or the first at or after a timestamp.
 
 use super::{Client, Failure, Retries, Target, TopicPartition};
+use ottla_base::protocol::{ErrorCode, Text};
 use ottla_client_core::offsets::{Place, places_request, read_places};
-use ottla_core::protocol::{ErrorCode, Text};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Partitions by leader.

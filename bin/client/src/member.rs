@@ -7,7 +7,7 @@
 //! commit.
 
 use super::{Assignment, Client, Committed, Failure, TopicPartition};
-use ottla_core::protocol::Text;
+use ottla_base::protocol::Text;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Whether a member still owns its partitions.

@@ -6,7 +6,7 @@
 
 use crate::configuration::Address;
 use crate::{Mistake, datetime};
-use ottla_core::protocol::ErrorCode;
+use ottla_base::protocol::ErrorCode;
 use rustls::pki_types::UnixTime;
 use rustls::{AlertDescription, CertificateError};
 use std::time::{Duration, UNIX_EPOCH};

@@ -5,8 +5,8 @@ pub use ottla_client_core::{Settings, Transactional, Written, partition_of};
 
 use crate::datetime::now_ms;
 use crate::{Client, Committer, Draft, Driver, Failure, Positions, Target, TopicPartition, machines};
+use ottla_base::protocol::Bytes;
 use ottla_client_core::{Exchange, produce};
-use ottla_core::protocol::Bytes;
 use std::borrow::BorrowMut;
 use std::collections::{BTreeMap, BTreeSet};
 use std::task::Poll;

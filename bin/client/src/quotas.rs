@@ -2,10 +2,10 @@
 
 use super::admin::only;
 use super::{Client, Failure, Target};
-use ottla_core::protocol::Text;
-use ottla_core::protocol::messages::alter_client_quotas::{self as alter, request};
-use ottla_core::protocol::messages::describe_client_quotas::{self as describe, response};
-use ottla_core::security::{QuotaEntity, QuotaKind, QuotaName, QuotaValue, Quotas};
+use ottla_base::protocol::Text;
+use ottla_base::protocol::messages::alter_client_quotas::{self as alter, request};
+use ottla_base::protocol::messages::describe_client_quotas::{self as describe, response};
+use ottla_base::security::{QuotaEntity, QuotaKind, QuotaName, QuotaValue, Quotas};
 
 impl Client {
     /// All quotas.

@@ -5,7 +5,7 @@
 //! The assignor ignores racks.
 
 use super::Assignment;
-use ottla_core::protocol::Text;
+use ottla_base::protocol::Text;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A member with its topics.

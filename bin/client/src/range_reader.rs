@@ -1,8 +1,8 @@
 //! [`RangeReader`]: fetches any range of offsets of one topic, from the nearest replica.
 
 use crate::{Client, EARLIEST, Failure, Fetched, Target, TopicPartition};
+use ottla_base::protocol::{ErrorCode, Text};
 use ottla_client_core::fetch;
-use ottla_core::protocol::{ErrorCode, Text};
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::{Duration, Instant};

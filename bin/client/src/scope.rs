@@ -1,7 +1,7 @@
 //! [`Scope`]: selects the partitions for a command about committed offsets, such as `orders` or `orders:0,2`.
 
 use super::{Client, Failure, TopicPartition};
-use ottla_core::protocol::Text;
+use ottla_base::protocol::Text;
 use std::collections::BTreeSet;
 
 /// A topic, or some of its partitions.

@@ -6,8 +6,8 @@
 use super::consumer_member::{JOIN, LEAVE, member_id};
 use super::share_session::{Acquired, ShareSession, Take, Topics};
 use super::{Client, Failure, Target};
-use ottla_core::protocol::messages::share_group_heartbeat::ShareGroupHeartbeatRequest;
-use ottla_core::protocol::{ErrorCode, Text, Uuid};
+use ottla_base::protocol::messages::share_group_heartbeat::ShareGroupHeartbeatRequest;
+use ottla_base::protocol::{ErrorCode, Text, Uuid};
 use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};
 

@@ -1,11 +1,11 @@
 //! [`ShareOffset`]: describes, alters and deletes the offsets of share groups.
 
 use super::{Client, Failure, Target, TopicPartition};
-use ottla_core::api::SHARE_COUNTS;
-use ottla_core::protocol::Text;
-use ottla_core::protocol::messages::alter_share_group_offsets::{self as alter, AlterShareGroupOffsetsRequest};
-use ottla_core::protocol::messages::delete_share_group_offsets::{self as delete, DeleteShareGroupOffsetsRequest};
-use ottla_core::protocol::messages::describe_share_group_offsets::{self as describe, DescribeShareGroupOffsetsRequest};
+use ottla_base::protocol::Text;
+use ottla_base::protocol::messages::alter_share_group_offsets::{self as alter, AlterShareGroupOffsetsRequest};
+use ottla_base::protocol::messages::delete_share_group_offsets::{self as delete, DeleteShareGroupOffsetsRequest};
+use ottla_base::protocol::messages::describe_share_group_offsets::{self as describe, DescribeShareGroupOffsetsRequest};
+use ottla_base::request_values::SHARE_COUNTS;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A share group's progress in one partition. `None`: the broker does not know the figure.

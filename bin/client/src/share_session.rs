@@ -3,12 +3,12 @@
 //! A session does not retry. After a failure its owner drops it, and the leader delivers its unacknowledged records again.
 
 use super::{Client, Failure, Fetched, Flow, Found, Target, TopicPartition};
-use ottla_core::limits::DECOMPRESSED_BYTES_MAX;
-use ottla_core::protocol::messages::share_acknowledge::request::AcknowledgementBatches;
-use ottla_core::protocol::messages::share_acknowledge::{self, ShareAcknowledgeRequest};
-use ottla_core::protocol::messages::share_fetch::response::{AcquiredRecords, Partitions};
-use ottla_core::protocol::messages::share_fetch::{self, ShareFetchRequest};
-use ottla_core::protocol::{ErrorCode, Text, Uuid};
+use ottla_base::limits::DECOMPRESSED_BYTES_MAX;
+use ottla_base::protocol::messages::share_acknowledge::request::AcknowledgementBatches;
+use ottla_base::protocol::messages::share_acknowledge::{self, ShareAcknowledgeRequest};
+use ottla_base::protocol::messages::share_fetch::response::{AcquiredRecords, Partitions};
+use ottla_base::protocol::messages::share_fetch::{self, ShareFetchRequest};
+use ottla_base::protocol::{ErrorCode, Text, Uuid};
 use std::collections::BTreeMap;
 
 /// The session epochs that open and close a session.

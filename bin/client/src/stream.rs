@@ -1,6 +1,6 @@
 //! [`Stream`]: a client's socket, with or without TLS. Reads and writes block by default; benchmarks can make them non-blocking.
 
-use ottla_core::protocol::Bytes;
+use ottla_base::protocol::Bytes;
 use rustls::ClientConnection;
 use std::io::{self, BufReader, ErrorKind, IoSlice, Read, Write};
 use std::net::TcpStream;

@@ -1,12 +1,12 @@
 //! Sends the requests that create, list, renew and expire delegation tokens.
 
 use super::{Client, Failure, Target};
-use ottla_core::protocol::messages::{
+use ottla_base::protocol::messages::{
     create_delegation_token as create, describe_delegation_token as describe, expire_delegation_token as expire,
     renew_delegation_token as renew,
 };
-use ottla_core::protocol::{Bytes, Text};
-use ottla_core::security::DelegationToken;
+use ottla_base::protocol::{Bytes, Text};
+use ottla_base::security::DelegationToken;
 
 /// A delegation token with its password.
 pub struct Token {

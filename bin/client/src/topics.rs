@@ -1,11 +1,11 @@
 //! [`Topic`] and [`Partition`]: the one description of a topic, with its leaders, replicas and reassignments.
 
 use crate::{Client, Failure, Target, TopicPartition};
-use ottla_core::protocol::messages::describe_topic_partitions::{self as paged, DescribeTopicPartitionsRequest};
-use ottla_core::protocol::messages::list_partition_reassignments::response::Partitions as Reassignment;
-use ottla_core::protocol::messages::metadata::{self, MetadataRequest};
-use ottla_core::protocol::{Text, Uuid};
-use ottla_core::security::{Operation, ResourceType};
+use ottla_base::protocol::messages::describe_topic_partitions::{self as paged, DescribeTopicPartitionsRequest};
+use ottla_base::protocol::messages::list_partition_reassignments::response::Partitions as Reassignment;
+use ottla_base::protocol::messages::metadata::{self, MetadataRequest};
+use ottla_base::protocol::{Text, Uuid};
+use ottla_base::security::{Operation, ResourceType};
 use std::collections::BTreeMap;
 
 /// A topic.

@@ -1,13 +1,13 @@
 //! Lists, describes and ends transactions.
 
 use super::{Client, Failure, Target, TopicPartition};
-use ottla_core::protocol::messages::describe_producers::response::ActiveProducers;
-use ottla_core::protocol::messages::describe_producers::{DescribeProducersRequest, request as producers};
-use ottla_core::protocol::messages::describe_transactions::{DescribeTransactionsRequest, response::TransactionStates};
-use ottla_core::protocol::messages::init_producer_id::InitProducerIdRequest;
-use ottla_core::protocol::messages::list_transactions::{ListTransactionsRequest, response::TransactionStates as Listed};
-use ottla_core::protocol::messages::write_txn_markers::{WriteTxnMarkersRequest, request as markers};
-use ottla_core::protocol::{ErrorCode, Text};
+use ottla_base::protocol::messages::describe_producers::response::ActiveProducers;
+use ottla_base::protocol::messages::describe_producers::{DescribeProducersRequest, request as producers};
+use ottla_base::protocol::messages::describe_transactions::{DescribeTransactionsRequest, response::TransactionStates};
+use ottla_base::protocol::messages::init_producer_id::InitProducerIdRequest;
+use ottla_base::protocol::messages::list_transactions::{ListTransactionsRequest, response::TransactionStates as Listed};
+use ottla_base::protocol::messages::write_txn_markers::{WriteTxnMarkersRequest, request as markers};
+use ottla_base::protocol::{ErrorCode, Text};
 
 /// The timeout of transactions that nobody will start.
 const SHORT_MS: i32 = 60_000;

@@ -3,10 +3,10 @@
 use super::admin::only;
 use super::{Client, Failure, Target};
 use crate::entropy::salt;
-use ottla_core::protocol::messages::alter_user_scram_credentials::{self as alter, request};
-use ottla_core::protocol::messages::describe_user_scram_credentials as describe;
-use ottla_core::protocol::{ErrorCode, Text};
-use ottla_core::security::{AclFilter, ScramMechanism};
+use ottla_base::protocol::messages::alter_user_scram_credentials::{self as alter, request};
+use ottla_base::protocol::messages::describe_user_scram_credentials as describe;
+use ottla_base::protocol::{ErrorCode, Text};
+use ottla_base::security::{AclFilter, ScramMechanism};
 use std::collections::BTreeMap;
 
 /// A user's mechanisms, each with the iterations of its credential.

@@ -9,8 +9,8 @@
 
 use crate::sector::{BLOCK, BLOCK_PAYLOAD, PAYLOAD, SECTOR, Stamp, file_of};
 use bytes::Bytes;
-use ottla_core::disk::FileName;
-use ottla_core::ids::{DiskId, Index, LogId, Offset};
+use ottla_base::disk::FileName;
+use ottla_base::ids::{DiskId, Index, LogId, Offset};
 use protobuf::CodedOutputStream;
 use protobuf::rt::compute_raw_varint64_size;
 

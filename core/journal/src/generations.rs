@@ -10,10 +10,10 @@
 use crate::frame::{Entry, Frame, padded};
 use crate::sector::{BLOCK, FIRST_GENERATION, Header};
 use crate::{Chore, Rules};
-use ottla_core::disk::FileName;
-use ottla_core::ids::LogId;
-use ottla_core::mutant::Mutant;
-use ottla_core::sorted::{SortedMap, SortedSet};
+use ottla_base::disk::FileName;
+use ottla_base::ids::LogId;
+use ottla_base::mutant::Mutant;
+use ottla_base::sorted::{SortedMap, SortedSet};
 use std::collections::VecDeque;
 
 /// A frame with so many bytes of entries takes no more. This bounds the host's buffer.

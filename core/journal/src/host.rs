@@ -2,8 +2,8 @@
 
 use crate::Header;
 use bytes::Bytes;
-use ottla_core::disk::{DiskOp, FileName};
-use ottla_core::ids::{DiskId, LogId};
+use ottla_base::disk::{DiskOp, FileName};
+use ottla_base::ids::{DiskId, LogId};
 use std::ops::Range;
 
 /// The files of one data folder. After a failure, a host completes no frame and no chore.

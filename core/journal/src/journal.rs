@@ -13,10 +13,10 @@ use crate::tails::Tails;
 use crate::traffic::Traffic;
 use crate::{Chore, Host, Rules};
 use bytes::Bytes;
-use ottla_core::disk::{DiskAction, DiskOp, FileName};
-use ottla_core::ids::LogId;
-use ottla_core::mutant::Mutant;
-use ottla_core::sorted::{SortedMap, SortedSet};
+use ottla_base::disk::{DiskAction, DiskOp, FileName};
+use ottla_base::ids::LogId;
+use ottla_base::mutant::Mutant;
+use ottla_base::sorted::{SortedMap, SortedSet};
 
 /// One call writes so many tails, so that requests do not wait for all of them.
 const TAILS_AT_ONCE: usize = 16;

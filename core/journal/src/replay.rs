@@ -5,9 +5,9 @@
 
 use crate::frame::read_entries;
 use crate::sector::{BLOCK, Header, SECTOR, Stamp};
-use ottla_core::disk::FileName;
-use ottla_core::mutant::Mutant;
-use ottla_core::sorted::SortedMap;
+use ottla_base::disk::FileName;
+use ottla_base::mutant::Mutant;
+use ottla_base::sorted::SortedMap;
 
 /// Consecutive bytes of a segment.
 #[derive(Clone, PartialEq, Eq, Debug)]

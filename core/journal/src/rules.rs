@@ -1,7 +1,7 @@
 //! [`Rules`]: the sizes and times that bound a journal.
 
 use crate::BLOCK;
-use ottla_core::mutant::Mutant;
+use ottla_base::mutant::Mutant;
 
 /// The limits of one journal.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

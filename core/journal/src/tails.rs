@@ -6,9 +6,9 @@
 use crate::Host;
 use crate::frame::length_of;
 use bytes::Bytes;
-use ottla_core::disk::FileName;
-use ottla_core::ids::LogId;
-use ottla_core::sorted::SortedMap;
+use ottla_base::disk::FileName;
+use ottla_base::ids::LogId;
+use ottla_base::sorted::SortedMap;
 
 #[derive(Debug)]
 struct Tail {

@@ -2,10 +2,10 @@
 
 use super::*;
 use bytes::Bytes;
-use ottla_core::disk::{DiskAction, DiskOp, FileName};
-use ottla_core::ids::{DiskId, Index, LogId, Offset};
-use ottla_core::mutant::Mutant;
-use ottla_core::sorted::SortedMap;
+use ottla_base::disk::{DiskAction, DiskOp, FileName};
+use ottla_base::ids::{DiskId, Index, LogId, Offset};
+use ottla_base::mutant::Mutant;
+use ottla_base::sorted::SortedMap;
 
 fn segment(log: u64) -> FileName {
     FileName::Segment { log_id: LogId(log), base_offset: Offset(300), base_index: Index(2) }

@@ -1,7 +1,7 @@
 //! [`Traffic`]: tells whether the recent appends went to many partitions, and whether they came fast.
 
 use crate::Rules;
-use ottla_core::ids::LogId;
+use ottla_base::ids::LogId;
 
 /// The recent appends of a data folder.
 #[derive(Debug, Default)]

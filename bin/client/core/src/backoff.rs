@@ -1,7 +1,7 @@
 //! [`Backoff`]: decides how long the client waits before it retries a request, and when it stops retrying.
 
 use crate::{Exchange, Failure, Notice};
-use ottla_core::protocol::ErrorCode;
+use ottla_base::protocol::ErrorCode;
 use std::time::Duration;
 
 /// First pause before another attempt; doubles up to [`PAUSE_MAX`].

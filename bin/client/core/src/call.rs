@@ -1,8 +1,8 @@
 //! Finds the coordinator of a group or of a transactional id, and repeats a request until it has a final answer.
 
 use crate::{Backoff, Exchange, Failure, RequestId, Target};
-use ottla_core::protocol::messages::find_coordinator::{FindCoordinatorRequest, FindCoordinatorResponse, response};
-use ottla_core::protocol::{ApiKey, Request, Text};
+use ottla_base::protocol::messages::find_coordinator::{FindCoordinatorRequest, FindCoordinatorResponse, response};
+use ottla_base::protocol::{ApiKey, Request, Text};
 use std::fmt::Debug;
 use std::task::{Poll, ready};
 

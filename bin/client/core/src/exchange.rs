@@ -1,7 +1,7 @@
 //! [`Exchange`]: the time and the responses that a host gives to machines, and the requests that they give to it.
 
 use crate::{Failure, Notice};
-use ottla_core::protocol::{ApiKey, Bytes, Request, Text, decode_response, encode_request};
+use ottla_base::protocol::{ApiKey, Bytes, Request, Text, decode_response, encode_request};
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::task::{Poll, ready};

@@ -1,7 +1,7 @@
 //! [`Failure`]: the reason why a request to the cluster failed, as one sentence.
 
 use super::{TopicPartition, printable};
-use ottla_core::protocol::{ApiKey, DecodeError, ErrorCode, Text};
+use ottla_base::protocol::{ApiKey, DecodeError, ErrorCode, Text};
 use std::fmt;
 
 /// Errors that brokers send without a message, and the reason for them.

@@ -1,9 +1,9 @@
 //! Builds a Fetch request, and takes the batches out of its response. No batch leaves this file before its CRC is checked.
 
 use crate::{Failure, TopicPartition};
-use ottla_core::protocol::messages::fetch::{FetchRequest, FetchResponse, request, response};
-use ottla_core::protocol::{Bytes, ErrorCode};
-use ottla_core::record::{BatchHeader, CompressionFault, Records, decompress_body, verify_crc};
+use ottla_base::protocol::messages::fetch::{FetchRequest, FetchResponse, request, response};
+use ottla_base::protocol::{Bytes, ErrorCode};
+use ottla_base::record::{BatchHeader, CompressionFault, Records, decompress_body, verify_crc};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,8 +1,8 @@
 //! [`Leaders`]: a machine's copy of the metadata of its topics.
 
 use crate::{Exchange, Failure, RequestId, Target, TopicPartition};
-use ottla_core::protocol::messages::metadata::{MetadataRequest, request, response};
-use ottla_core::protocol::{ErrorCode, Text};
+use ottla_base::protocol::messages::metadata::{MetadataRequest, request, response};
+use ottla_base::protocol::{ErrorCode, Text};
 use std::collections::{BTreeMap, BTreeSet};
 use std::task::{Poll, ready};
 

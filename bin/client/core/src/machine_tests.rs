@@ -2,10 +2,10 @@
 
 use crate::offsets::{Committed, EARLIEST};
 use crate::*;
-use ottla_core::ids::{LeaderEpoch, Offset};
-use ottla_core::protocol::messages::{fetch, init_producer_id, list_offsets, metadata, produce};
-use ottla_core::protocol::{Bytes, ErrorCode, Message, encode_response};
-use ottla_core::record::{BatchBuilder, Draft, patch_offset_and_epoch};
+use ottla_base::ids::{LeaderEpoch, Offset};
+use ottla_base::protocol::messages::{fetch, init_producer_id, list_offsets, metadata, produce};
+use ottla_base::protocol::{Bytes, ErrorCode, Message, encode_response};
+use ottla_base::record::{BatchBuilder, Draft, patch_offset_and_epoch};
 use std::task::Poll;
 
 fn at() -> TopicPartition {

@@ -1,9 +1,9 @@
 //! Builds the requests for the offsets of logs (ListOffsets) and of groups (OffsetFetch), and reads their responses.
 
 use crate::{Failure, TopicPartition};
-use ottla_core::protocol::Text;
-use ottla_core::protocol::messages::list_offsets::{self, ListOffsetsRequest, ListOffsetsResponse};
-use ottla_core::protocol::messages::offset_fetch::{self, OffsetFetchRequest, OffsetFetchResponse};
+use ottla_base::protocol::Text;
+use ottla_base::protocol::messages::list_offsets::{self, ListOffsetsRequest, ListOffsetsResponse};
+use ottla_base::protocol::messages::offset_fetch::{self, OffsetFetchRequest, OffsetFetchResponse};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The time that stands for the end of a partition: the offset of the next record.

@@ -1,8 +1,8 @@
 //! Builds a Produce request, and reads its response.
 
 use crate::{Failure, TopicPartition};
-use ottla_core::protocol::Bytes;
-use ottla_core::protocol::messages::produce::{ProduceRequest, ProduceResponse, request};
+use ottla_base::protocol::Bytes;
+use ottla_base::protocol::messages::produce::{ProduceRequest, ProduceResponse, request};
 use std::collections::BTreeMap;
 
 /// Which replicas must have a record before the leader acknowledges it.

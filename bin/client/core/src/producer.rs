@@ -12,12 +12,12 @@ use crate::offsets::{Committer, Positions};
 use crate::produce::{self, Acks};
 use crate::transaction::{Identity, NO_IDENTITY, Transaction, Transactional};
 use crate::{Backoff, Exchange, Failure, RequestId, Target, TopicPartition};
-use ottla_core::limits::{PARTITIONS_PER_REQUEST_MAX, REQUEST_BYTES_MAX};
-use ottla_core::log::sequence_plus;
-use ottla_core::protocol::messages::init_producer_id::InitProducerIdRequest;
-use ottla_core::protocol::messages::produce::ProduceRequest;
-use ottla_core::protocol::{ApiKey, Bytes, ErrorCode, Text};
-use ottla_core::record::{BatchBuilder, Codec, Draft};
+use ottla_base::limits::{PARTITIONS_PER_REQUEST_MAX, REQUEST_BYTES_MAX};
+use ottla_base::protocol::messages::init_producer_id::InitProducerIdRequest;
+use ottla_base::protocol::messages::produce::ProduceRequest;
+use ottla_base::protocol::{ApiKey, Bytes, ErrorCode, Text};
+use ottla_base::record::{BatchBuilder, Codec, Draft};
+use ottla_base::sequence::sequence_plus;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::task::{Poll, ready};
 

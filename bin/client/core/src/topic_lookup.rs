@@ -2,8 +2,8 @@
 
 use crate::call::Call;
 use crate::{Exchange, Failure};
-use ottla_core::protocol::messages::metadata::{MetadataRequest, request};
-use ottla_core::protocol::{Text, Uuid};
+use ottla_base::protocol::messages::metadata::{MetadataRequest, request};
+use ottla_base::protocol::{Text, Uuid};
 use std::collections::{BTreeMap, BTreeSet};
 use std::task::Poll;
 

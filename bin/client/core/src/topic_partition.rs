@@ -1,6 +1,6 @@
 //! [`TopicPartition`]: the name of a partition.
 
-use ottla_core::protocol::Text;
+use ottla_base::protocol::Text;
 use std::collections::BTreeMap;
 use std::fmt;
 

@@ -9,13 +9,13 @@
 use crate::call::{Call, CoordinatorKey};
 use crate::offsets::{self, Committed, Committer, Positions};
 use crate::{Exchange, Failure, TopicPartition};
-use ottla_core::protocol::messages::add_offsets_to_txn::AddOffsetsToTxnRequest;
-use ottla_core::protocol::messages::add_partitions_to_txn::{AddPartitionsToTxnRequest, request::V3AndBelowTopics};
-use ottla_core::protocol::messages::api_versions::ApiVersionsRequest;
-use ottla_core::protocol::messages::end_txn::EndTxnRequest;
-use ottla_core::protocol::messages::init_producer_id::InitProducerIdRequest;
-use ottla_core::protocol::messages::txn_offset_commit::{TxnOffsetCommitRequest, request};
-use ottla_core::protocol::{ApiKey, ErrorCode, Text};
+use ottla_base::protocol::messages::add_offsets_to_txn::AddOffsetsToTxnRequest;
+use ottla_base::protocol::messages::add_partitions_to_txn::{AddPartitionsToTxnRequest, request::V3AndBelowTopics};
+use ottla_base::protocol::messages::api_versions::ApiVersionsRequest;
+use ottla_base::protocol::messages::end_txn::EndTxnRequest;
+use ottla_base::protocol::messages::init_producer_id::InitProducerIdRequest;
+use ottla_base::protocol::messages::txn_offset_commit::{TxnOffsetCommitRequest, request};
+use ottla_base::protocol::{ApiKey, ErrorCode, Text};
 use std::collections::{BTreeMap, BTreeSet};
 use std::task::{Poll, ready};
 

@@ -19,8 +19,8 @@
 //! without a start shows that the changelog has lost its oldest records. A position of version 1 has the same fields, and no start.
 
 use crate::interruption::Interruption;
+use ottla_base::protocol::Uuid;
 use ottla_client_core::TopicPartition;
-use ottla_core::protocol::Uuid;
 use ottla_sql_engine::StateRead;
 
 /// The settings with which the host creates a changelog. Small segments let compaction begin early.

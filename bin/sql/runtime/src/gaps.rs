@@ -53,7 +53,7 @@ impl Gaps {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use ottla_core::random::Random;
+    use ottla_base::random::Random;
     use ottla_sql_engine::{MemoryState, State};
 
     #[test]

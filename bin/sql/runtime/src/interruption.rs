@@ -1,7 +1,7 @@
 //! [`Interruption`]: sorts the failures of brokers, engine and store by what a runner does next.
 
+use ottla_base::protocol::ErrorCode;
 use ottla_client_core::Failure;
-use ottla_core::protocol::ErrorCode;
 use ottla_sql_engine::{Failure as EngineFailure, StateError};
 
 /// These errors end a transaction, but a producer with a new epoch can go on.

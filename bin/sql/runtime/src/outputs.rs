@@ -8,9 +8,9 @@ use crate::settings::Job;
 use crate::sort_key::SortKey;
 use crate::status::{Counters, Warnings};
 use crate::topics::Topics;
+use ottla_base::protocol::Text;
+use ottla_base::record::Draft;
 use ottla_client_core::{Failure, Producer, TopicPartition};
-use ottla_core::protocol::Text;
-use ottla_core::record::Draft;
 use ottla_sql_engine::{Output, OutputRecord, SourceKind};
 use std::collections::BTreeMap;
 

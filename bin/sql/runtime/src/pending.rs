@@ -100,7 +100,7 @@ impl State for Overlay<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use ottla_core::random::Random;
+    use ottla_base::random::Random;
     use ottla_sql_engine::MemoryState;
 
     fn scan(state: &mut dyn StateRead, from: u8, count: u8) -> Vec<Vec<u8>> {

@@ -17,9 +17,9 @@ use crate::status::Counters;
 use crate::store::{Host, Progress};
 use crate::topics::Topics;
 use crate::transaction::{Outcome, Transaction};
+use ottla_base::random::Random;
+use ottla_base::record::Draft;
 use ottla_client_core::offsets::{Committed, Committer, EARLIEST, Positions};
-use ottla_core::random::Random;
-use ottla_core::record::Draft;
 use ottla_sql_engine::Query;
 use std::time::Duration;
 

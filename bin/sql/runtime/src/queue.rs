@@ -1,10 +1,10 @@
 //! [`Queue`]: the fetched records of one partition. Only its first batch is decompressed.
 
+use ottla_base::limits::DECOMPRESSED_BYTES_MAX;
+use ottla_base::protocol::Bytes;
+use ottla_base::record::{Record, Records};
 use ottla_client_core::fetch::{Batch, Fetched};
 use ottla_client_core::{Failure, TopicPartition};
-use ottla_core::limits::DECOMPRESSED_BYTES_MAX;
-use ottla_core::protocol::Bytes;
-use ottla_core::record::{Record, Records};
 use std::borrow::Cow;
 use std::collections::VecDeque;
 

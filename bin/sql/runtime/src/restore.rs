@@ -8,10 +8,10 @@ use crate::pending::Pending;
 use crate::queue::Queue;
 use crate::status::{Phase, distance};
 use crate::store::{Host, Progress};
+use ottla_base::protocol::Uuid;
 use ottla_client_core::fetch::Fetched;
 use ottla_client_core::offsets::{Committed, EARLIEST};
 use ottla_client_core::{Failure, OutOfRange, Reader, TopicPartition};
-use ottla_core::protocol::Uuid;
 use std::task::{Poll, ready};
 
 /// The reader of a changelog.

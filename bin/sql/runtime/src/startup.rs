@@ -11,10 +11,10 @@ use crate::restore::Restore;
 use crate::settings::{Job, Offsets};
 use crate::store::Host;
 use crate::topics::Topics;
+use ottla_base::protocol::ErrorCode;
+use ottla_base::record::Draft;
 use ottla_client_core::offsets::Positions;
 use ottla_client_core::{Failure, TopicPartition};
-use ottla_core::protocol::ErrorCode;
-use ottla_core::record::Draft;
 use std::collections::BTreeSet;
 use std::task::{Poll, ready};
 

@@ -1,8 +1,8 @@
 //! [`Topics`]: watches the topics of a query for added partitions and for deletion.
 
 use crate::interruption::Interruption;
+use ottla_base::protocol::Text;
 use ottla_client_core::{Exchange, TopicInfo, TopicLookup, TopicPartition};
-use ottla_core::protocol::Text;
 use ottla_sql_engine::Plan;
 use std::collections::BTreeMap;
 use std::task::{Poll, ready};

@@ -6,8 +6,8 @@
 use super::address::Listener;
 use super::providers::{self, is_provider_setting};
 use super::{Entry, Origin, variables};
-use ottla_core::config::{Setting, Values, broker_setting, store_setting};
-use ottla_core::security::sasl::Mechanism;
+use ottla_base::config::{Setting, Values, broker_setting, store_setting};
+use ottla_base::security::sasl::Mechanism;
 use std::collections::BTreeMap;
 use std::fmt;
 

@@ -11,7 +11,7 @@ use super::principal::PrincipalRules;
 use super::stores::{KEY_STORE, TRUST_STORE, key_store, trust_store};
 use super::trust::Trust;
 use crate::configuration::{CLIENT_AUTH, ListenerSettings, Protocol};
-use ottla_core::security::{Identity, Proof};
+use ottla_base::security::{Identity, Proof};
 use rustls::client::Resumption;
 use rustls::client::danger::ServerCertVerifier;
 use rustls::crypto::{CryptoProvider, ring};

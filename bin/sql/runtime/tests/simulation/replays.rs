@@ -3,7 +3,7 @@
 use crate::cluster::{Cluster, DEAD_LETTERS};
 use crate::stories::{COPY, cluster, empty};
 use crate::workload::{ORDERS, PRICES, SINK, partition, plan};
-use ottla_core::random::Random;
+use ottla_base::random::Random;
 use ottla_sim::RECOVERY_US;
 use ottla_sql_runtime::changelog_topic;
 use ottla_sql_runtime::dead_letter::Letter;

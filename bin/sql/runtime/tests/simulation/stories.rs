@@ -4,12 +4,12 @@ use crate::cluster::{Cluster, DEAD_LETTERS, NAME};
 use crate::store::SimulatedStore;
 use crate::workload::{Chunk, Event, ORDERS, SINK, partition, plan};
 use crate::writer::Writer;
-use ottla_client_core::TopicPartition;
-use ottla_core::protocol::Request;
-use ottla_core::protocol::messages::{
+use ottla_base::protocol::Request;
+use ottla_base::protocol::messages::{
     create_partitions, delete_groups, delete_records, delete_topics, incremental_alter_configs, offset_commit,
 };
-use ottla_core::record::Codec;
+use ottla_base::record::Codec;
+use ottla_client_core::TopicPartition;
 use ottla_sim::{RECOVERY_US, World};
 use ottla_sql_engine::{Output, ResultRow};
 use ottla_sql_formats::NoRegistry;

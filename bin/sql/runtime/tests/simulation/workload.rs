@@ -1,7 +1,7 @@
 //! [`Workload`]: the queries, their random input, and a model of their results that shares no code with the engine.
 
+use ottla_base::random::Random;
 use ottla_client_core::{TopicPartition, partition_of};
-use ottla_core::random::Random;
 use ottla_sql_engine::{Catalog, Facts, Plan, Planned, Properties, TopicFacts};
 use ottla_sql_formats::{NoRegistry, Registry};
 use std::collections::BTreeMap;

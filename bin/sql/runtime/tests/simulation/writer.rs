@@ -1,8 +1,8 @@
 //! [`Writer`]: writes the input, one chunk after the other. It outwaits each fault, so the model knows all committed records.
 
 use crate::workload::Chunk;
+use ottla_base::record::{Codec, Draft};
 use ottla_client_core::{Exchange, Producer, Settings, Transactional};
-use ottla_core::record::{Codec, Draft};
 use std::collections::VecDeque;
 use std::task::{Poll, ready};
 
