@@ -3,8 +3,7 @@
 use super::{Findings, Tree};
 
 /// Accepted advisories, each with its crate.
-pub const KNOWN: &[(&str, &str)] =
-    &[("RUSTSEC-2024-0437", "protobuf"), ("RUSTSEC-2025-0057", "fxhash"), ("RUSTSEC-2026-0097", "rand")];
+pub const KNOWN: &[(&str, &str)] = &[("RUSTSEC-2024-0437", "protobuf"), ("RUSTSEC-2025-0057", "fxhash")];
 
 /// Finds exceptions in `deny.toml` without a reason, without an entry in [`KNOWN`], or for a crate that is gone.
 #[must_use]
@@ -64,8 +63,7 @@ mod tests {
 
     const LOCK: &str = "name = \"protobuf\"\nname = \"fxhash\"\nname = \"rand\"\n";
     const GOOD: &str = "{ id = \"RUSTSEC-2024-0437\", reason = \"never parses anything that came from outside the process\" }\n\
-                        { id = \"RUSTSEC-2025-0057\", reason = \"unmaintained, a hash function without input from outside\" }\n\
-                        { id = \"RUSTSEC-2026-0097\", reason = \"no logger of ours draws random numbers while it is called\" }\n";
+                        { id = \"RUSTSEC-2025-0057\", reason = \"unmaintained, a hash function without input from outside\" }\n";
 
     fn check(deny: &str, lock: &str, expected: usize) {
         assert_eq!(exceptions(&Tree::planted(&[("deny.toml", deny), ("Cargo.lock", lock)])).len(), expected);
@@ -75,7 +73,7 @@ mod tests {
     fn every_exception_is_explained_known_and_needed() {
         check(GOOD, LOCK, 0);
         check(&GOOD.replace("never parses anything that came from outside the process", "later"), LOCK, 1);
-        check(GOOD.lines().next().expect("three lines"), LOCK, 2);
+        check(GOOD.lines().next().expect("two lines"), LOCK, 1);
         check(
             &format!("{GOOD}{{ id = \"RUSTSEC-2030-0001\", reason = \"a reason that is long enough to explain a lot\" }}"),
             LOCK,
