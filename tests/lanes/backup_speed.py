@@ -16,7 +16,7 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from brokers import Cluster, main, say
+from brokers import Cluster, main, say, use_dist_binary
 from containers import expect, wait_for
 from kafka import Kafka
 from minio import Minio
@@ -136,6 +136,7 @@ def lane() -> None:
     parser.add_argument("--partitions", type=int, default=4)
     parser.add_argument("--no-comparison", dest="compares", action="store_false", help="leave out the plain copies and MirrorMaker 2")
     options = parser.parse_args()
+    use_dist_binary()
     for megabytes in options.megabytes:
         if "folder" in options.only:
             with Cluster(1) as cluster:

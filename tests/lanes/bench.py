@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Compares the speed of Ottla with Apache Kafka and with this machine's limits, in one table and one interleaved run.
 
-    cargo build --release -p ottla && python3 tests/lanes/bench.py              everything; half an hour
+    cargo build --profile dist -p ottla && python3 tests/lanes/bench.py              everything; half an hour
     python3 tests/lanes/bench.py --rows 2,15 --no-kafka                         only some rows, without Kafka
     python3 tests/lanes/bench.py --against OTHER/ottla                          this build beside another one; ten minutes
 
@@ -24,7 +24,7 @@ import tempfile
 import time
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from brokers import Cluster, LaneFailed, binary, say  # noqa: E402
+from brokers import Cluster, LaneFailed, binary, say, use_dist_binary  # noqa: E402
 
 CORES = os.cpu_count()
 RECORD_100 = "--record-bytes 100 --batch-bytes 16384"
@@ -460,6 +460,7 @@ def main():
     parser.add_argument("--no-kafka", action="store_true")
     parser.add_argument("--against", metavar="BINARY", help="another build of ottla, beside which this one is measured; --repeats 9 says more than 3")
     options = parser.parse_args()
+    use_dist_binary()
     unknown = set(options.rows.split(",")) - set(ROWS)
     if unknown:
         parser.error("there are no rows %s" % ", ".join(sorted(unknown)))

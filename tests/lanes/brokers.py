@@ -31,13 +31,18 @@ def say(text):
     print(text, flush=True)
 
 
-def binary():
-    """The broker under test: $OTTLA, or what `cargo build --release -p ottla` made."""
+def binary(profile="release"):
+    """The broker under test: $OTTLA, or what Cargo made with this profile."""
     path = os.environ.get("OTTLA") or os.path.join(
-        os.environ.get("CARGO_TARGET_DIR", os.path.join(ROOT, "target")), "release", "ottla")
+        os.environ.get("CARGO_TARGET_DIR", os.path.join(ROOT, "target")), profile, "ottla")
     if not os.path.exists(path):
-        sys.exit("no broker at %s: run `cargo build --release -p ottla` first" % path)
+        sys.exit("no broker at %s: run `cargo build --profile %s -p ottla` first, or name a binary in OTTLA" % (path, profile))
     return path
+
+
+def use_dist_binary() -> None:
+    """Makes the fully optimised build the broker under test, unless $OTTLA names one. Each program that measures speed calls this."""
+    os.environ["OTTLA"] = binary("dist")
 
 
 def is_free(port):

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Compares log compaction of Ottla and Apache Kafka, in one run on one machine.
 
-    cargo build --release -p ottla && python3 tests/lanes/compaction_speed.py       everything; about half an hour, 15 GB of disk
+    cargo build --profile dist -p ottla && python3 tests/lanes/compaction_speed.py       everything; about half an hour, 15 GB of disk
     python3 tests/lanes/compaction_speed.py --quick                                 a short look, with a twentieth of the data
 
 | part | what it measures |
@@ -27,7 +27,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 from bench import bench, figure  # noqa: E402
-from brokers import Cluster, LaneFailed, binary, say  # noqa: E402
+from brokers import Cluster, LaneFailed, binary, say, use_dist_binary  # noqa: E402
 from figures import Figures  # noqa: E402
 from group_speed import coordinator, cpu_seconds, java_partition, wire  # noqa: E402
 
@@ -241,6 +241,7 @@ def main():
     parser.add_argument("--no-kafka", action="store_true")
     parser.add_argument("--quick", action="store_true", help="a twentieth of the data, one repeat")
     options = parser.parse_args()
+    use_dist_binary()
     if options.quick:
         options.gigabytes, options.keys, options.commits, options.offsets = options.gigabytes / 20, options.keys // 20, options.commits // 20, options.offsets // 10
         options.repeats, options.seconds = 1, 2

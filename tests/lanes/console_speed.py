@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures what the console costs producers: during a search, and while no browser is open.
 
-    cargo build --release -p ottla && python3 tests/lanes/console_speed.py [--against OLDER_BINARY]      about three minutes
+    cargo build --profile dist -p ottla && python3 tests/lanes/console_speed.py [--against OLDER_BINARY]      about three minutes
 
 Search: a producer writes 10 MB/s to one broker, in short runs with and without a search. The search reads a million records again and
 again, and finds none. The runs alternate, and the medians of their p99s are compared. A plain program that only spins, at the
@@ -19,7 +19,7 @@ import threading
 import urllib.parse
 import urllib.request
 
-from brokers import Cluster, LaneFailed, binary, free_ports, say
+from brokers import Cluster, LaneFailed, binary, free_ports, say, use_dist_binary
 from move_speed import bench, figure
 
 RECORDS = 1_000_000
@@ -93,6 +93,7 @@ if __name__ == "__main__":
     parser.add_argument("--against", metavar="OLDER_BINARY")
     parser.add_argument("--repeats", type=int, default=5)
     arguments = parser.parse_args()
+    use_dist_binary()
     searches(arguments.repeats)
     if arguments.against:
         idle(arguments.against, arguments.repeats)

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Kills leaders and measures how long their partitions accept no records.
 
-    cargo build --release -p ottla && python3 tests/lanes/failover_speed.py         100 kills for each row; about ten minutes
+    cargo build --profile dist -p ottla && python3 tests/lanes/failover_speed.py         100 kills for each row; about ten minutes
     python3 tests/lanes/failover_speed.py --broker OTHER_BUILD --kills 5            the brokers of another build
 
 Three brokers have one topic with replication factor 3. Each leads a third of its partitions, and they get SIGKILL in turns.
@@ -19,7 +19,7 @@ import subprocess
 import time
 
 from bench import run_json
-from brokers import Cluster, LaneFailed, binary, say, wait_registered
+from brokers import Cluster, LaneFailed, binary, say, use_dist_binary, wait_registered
 from figures import shown
 from move_speed import bench, figure, ottla
 
@@ -122,6 +122,7 @@ def main():
     parser.add_argument("--moving", action="store_true", help="kill the leaders during a reassignment")
     parser.add_argument("--full-speed", type=float, metavar="MINUTES", help="kill no broker, and count the elections under load")
     options = parser.parse_args()
+    use_dist_binary()
     if options.full_speed:
         return full_speed(options.full_speed)
     say("| partitions | kills | p50 ms | p99 ms | max ms |\n|---|---|---|---|---|")

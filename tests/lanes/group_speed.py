@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Compares the coordinators of consumer groups of Ottla and Apache Kafka, in one run on one machine.
 
-    cargo build --release -p ottla && python3 tests/lanes/group_speed.py          everything; about ten minutes
+    cargo build --profile dist -p ottla && python3 tests/lanes/group_speed.py          everything; about ten minutes
     python3 tests/lanes/group_speed.py --members 10,100 --groups 500 --repeats 1   a short look
 
 All members are connections of this one program, which sends raw requests. Both brokers have `group.initial.rebalance.delay.ms=0`
@@ -31,7 +31,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from brokers import ROOT, Cluster, LaneFailed, say  # noqa: E402
+from brokers import ROOT, Cluster, LaneFailed, say, use_dist_binary  # noqa: E402
 
 sys.path.insert(0, os.path.join(ROOT, "tests", "golden", "probe"))
 import kafka_wire as wire  # noqa: E402
@@ -375,6 +375,7 @@ def main():
     parser.add_argument("--repeats", type=int, default=3)
     parser.add_argument("--no-failover", action="store_true")
     args = parser.parse_args()
+    use_dist_binary()
     from kafka import Kafka
     systems = {"ottla": Cluster, "kafka": Kafka}
     rows = {}

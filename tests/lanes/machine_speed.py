@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
 """Shows how close Ottla comes to the disk and the wire: one table with goals, beside Apache Kafka and the null servers.
 
-    cargo build --release -p ottla && python3 tests/lanes/machine_speed.py      everything; about 100 minutes and 30 GB of disk
+    cargo build --profile dist -p ottla && python3 tests/lanes/machine_speed.py      everything; about 100 minutes and 30 GB of disk
     python3 tests/lanes/machine_speed.py --lines 1,3 --no-kafka                 only some lines, without Kafka
 
 The lines: 1 durable writes, 2 replication, 3 CPU, 4 fetch, 5 end to end, 6 starts, 7 idle partitions, 8 faults.
 Line 8 runs lanes of `.ci/run`, which build this checkout, install packages and need root.
-The environment variable OTTLA selects another binary for lines 1 to 7.
+The environment variable OTTLA selects another binary.
 
 The systems take turns (A B C C B A). A cell is the median with the range of the repeats. A ratio is the median of the ratios within
 each repeat. Lines 6 and 7 measure one system after the other, because of the disk space and the idle CPU. Kafka gets at most 10,000
@@ -29,7 +29,7 @@ import threading
 import time
 
 from bench import RECORD_1K, SINGLE, WARM_BYTES, WIDE, Server, bench, figure, null_server, pinned, run_json, shown, warm
-from brokers import ROOT, Cluster, LaneFailed, binary, say
+from brokers import ROOT, Cluster, LaneFailed, binary, say, use_dist_binary
 from kafka import Kafka
 from scale import create, resident, used
 from wire import Connection, produce_error, produce_request
@@ -598,6 +598,7 @@ def main():
             ("partitions", numbers(int), "10000,100000", "partitions in lines 6 and 7; with few, fixed costs dominate")):
         parser.add_argument("--" + name, type=kind, default=default, help=text + " (default: %(default)s)")
     options = parser.parse_args()
+    use_dist_binary()
     options.lines = set(options.lines)
     if not options.lines <= set(range(1, 9)):
         parser.error("the lines are 1 to 8")

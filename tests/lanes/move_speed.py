@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures how fast a replica moves, and how soon the last replica of a partition goes on alone.
 
-    cargo build --release -p ottla && python3 tests/lanes/move_speed.py        about seven minutes, and 21 GB of disk
+    cargo build --profile dist -p ottla && python3 tests/lanes/move_speed.py        about seven minutes, and 21 GB of disk
 
 Moves: `ottla cluster drain` moves the only replica of a partition to a second broker at a throttle, and back without one. Meanwhile a
 producer writes 20 MB/s to another partition on the second broker, in five short runs with acks=all and five with acks=1. The median
@@ -26,7 +26,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from bench import run_json
-from brokers import Cluster, binary, say
+from brokers import Cluster, binary, say, use_dist_binary
 from kafka import Kafka
 
 
@@ -163,6 +163,7 @@ if __name__ == "__main__":
     parser.add_argument("--only", choices=["moves", "deaths"])
     parser.add_argument("--no-kafka", action="store_true", help="leave Apache Kafka out; it needs Java and Maven")
     options = parser.parse_args()
+    use_dist_binary()
     if options.only != "deaths":
         moves(options.megabytes, options.throttle)
     for factor in (2, 3) if options.only != "moves" else ():

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs Nexmark's queries on the embedded engine and on Flink, checks that the results are equal, and prints a table of their costs.
 
-    cargo build --release -p ottla && python3 tests/lanes/nexmark.py      needs Java 17, Maven and a quiet machine
+    cargo build --profile dist -p ottla && python3 tests/lanes/nexmark.py      needs Java 17, Maven and a quiet machine
 
 Both engines read JSON from topics of one partition, write JSON exactly once, and commit each second. The broker's work is not counted.
 The embedded engine is a new process for each query, and counts from its CREATE. Flink counts its task manager and its job manager,
@@ -18,7 +18,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from brokers import Cluster, LaneFailed, binary, main, say
+from brokers import Cluster, LaneFailed, binary, main, say, use_dist_binary
 from containers import call, expect
 from flink import BUILD, LocalFlink, http, install, wait_for
 from nexmark_queries import BIDS, COLUMNS, PEOPLE, QUERIES, Query
@@ -224,6 +224,7 @@ def lane() -> None:
     parser.add_argument("--engine", choices=["embedded", "flink"], help="run only this one")
     parser.add_argument("--generator", help="a built program of tests/lanes/nexmark")
     options = parser.parse_args()
+    use_dist_binary()
     queries, generator, wrong = {name: QUERIES[name] for name in options.queries}, options.generator or build_generator(), []
     install()
     with Cluster(1, [*BROKER_SETTINGS, "group.initial.rebalance.delay.ms=0"]) as cluster, contextlib.ExitStack() as stack:

@@ -5,7 +5,7 @@
 
 Each part is a file `packages_PART.py`. The parts run side by side, each with its own network, mounts and process ids, so that
 they leave nothing behind. Needs root and Debian. Installs its tools with apt and from conda-forge; a part without its tools is
-not tried, and the last line says so.
+not tried, and the last line says so. The lane packs the binary of the other lanes, so it needs no build with the profile `dist`.
 """
 import importlib
 import os

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Compares Ottla with Apache Kafka on topics with up to 1,000 partitions, and prints one Markdown table, row by row.
 
-    cargo build --release -p ottla && python3 tests/lanes/partition_speed.py      everything; 15 GB of disk
+    cargo build --profile dist -p ottla && python3 tests/lanes/partition_speed.py      everything; 15 GB of disk
     python3 tests/lanes/partition_speed.py --rows keyed-1000 --replicas 1 --systems ottla --repeats 1
 
 All producers have acks=all. `ottla bench` opens 4 connections to each broker, with 5 requests in flight on each. Brokers and load share
@@ -173,14 +173,14 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--seconds", type=int, default=10, help="the length of a run (10)")
     parser.add_argument("--repeats", type=int, default=3, help="the runs for each cell (3)")
     parser.add_argument("--warm-up", type=int, default=60, help="the seconds of load before Kafka's first run (60)")
-    parser.add_argument("--broker", help="Ottla's binary ($OTTLA, or the release build)")
+    parser.add_argument("--broker", help="Ottla's binary ($OTTLA, or target/dist/ottla)")
     parser.add_argument("--load", help="the binary for `ottla bench` (that of the broker)")
     parser.add_argument("--earlier", help="an earlier binary of Ottla, for the rows with one partition")
     options = parser.parse_args()
     if min(options.seconds, options.repeats) < 1:
         parser.error("--seconds and --repeats must be at least 1")
     options.systems = options.systems + ["earlier"] * bool(options.earlier)
-    options.broker = options.broker or binary()
+    options.broker = options.broker or binary("dist")
     return options
 
 

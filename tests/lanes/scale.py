@@ -14,7 +14,7 @@ import resource
 import subprocess
 import time
 
-from brokers import Cluster, LaneFailed, binary, main, say
+from brokers import Cluster, LaneFailed, binary, main, say, use_dist_binary
 
 TOPIC = "many"
 IDLE_PERCENT_MAX = 30
@@ -128,6 +128,7 @@ def lane():
     parser.add_argument("--replicated", type=int, default=3000)
     parser.add_argument("--seconds", type=int, default=20)
     args = parser.parse_args()
+    use_dist_binary()
     hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
     say("file handles per process: %d" % hard)

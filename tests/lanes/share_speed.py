@@ -20,7 +20,7 @@ import threading
 import time
 from typing import Any
 
-from brokers import Cluster, main, say, wait_registered, with_parent
+from brokers import Cluster, main, say, use_dist_binary, wait_registered, with_parent
 from figures import Figures
 from group_speed import cpu_seconds, live_bytes
 from kafka import Kafka
@@ -142,6 +142,7 @@ def lane() -> None:
     parser.add_argument("--consumers", nargs="+", type=int, default=[100, 1000], help="the sizes of the groups in the row scale")
     parser.add_argument("--fetches", type=int, default=8000, help="the size of each backlog in the row throughput, in fetches")
     options = parser.parse_args()
+    use_dist_binary()
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     program, figures = install_load(), Figures(*options.systems)
     for system in options.systems:

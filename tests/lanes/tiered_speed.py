@@ -13,7 +13,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from brokers import Cluster, main
+from brokers import Cluster, main, use_dist_binary
 from containers import expect, wait_for
 from figures import Figures
 from minio import Minio
@@ -68,6 +68,7 @@ def lane() -> None:
     parser.add_argument("--megabytes", type=int, nargs="+", default=[1_000, 10_000])
     parser.add_argument("--repeats", type=int, default=3)
     options, figures = parser.parse_args(), Figures("Ottla", "plain copy")
+    use_dist_binary()
     for megabytes in options.megabytes:
         measure(megabytes, options.repeats, figures)
     figures.show()

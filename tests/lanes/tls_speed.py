@@ -21,7 +21,7 @@ import time
 
 import bench
 import secured
-from brokers import Cluster, LaneFailed, LaneSkipped, binary, main, say
+from brokers import Cluster, LaneFailed, LaneSkipped, binary, main, say, use_dist_binary
 from figures import Figures
 from kafka import Kafka
 from secured import Authority, dial, kafka_wire, write
@@ -163,4 +163,5 @@ if __name__ == "__main__":
     parser.add_argument("--repeats", type=int, default=3)
     parser.add_argument("--warm-up", type=int, default=25, help="seconds for Kafka's compiler, twice")
     given = parser.parse_args()
+    use_dist_binary()
     main(acl_costs if given.acls else lambda: rates(given))

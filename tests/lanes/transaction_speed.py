@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Compares the transactions of Ottla and Apache Kafka, in one run on one machine.
 
-    cargo build --release -p ottla && python3 tests/lanes/transaction_speed.py      everything; about ten minutes
+    cargo build --profile dist -p ottla && python3 tests/lanes/transaction_speed.py      everything; about ten minutes
     python3 tests/lanes/transaction_speed.py --quick                                a short look
 
 The load comes from `ottla bench transactions`: each producer commits one transaction after the other. "Kafka" has its defaults and
@@ -17,7 +17,7 @@ import sys
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 from bench import Server, bench, figure  # noqa: E402
-from brokers import Cluster, wait_registered  # noqa: E402
+from brokers import Cluster, use_dist_binary, wait_registered  # noqa: E402
 from figures import Figures  # noqa: E402
 from kafka import Kafka  # noqa: E402
 
@@ -53,6 +53,7 @@ def main():
     parser.add_argument("--no-kafka", action="store_true")
     parser.add_argument("--quick", action="store_true", help="one short measurement each")
     options = parser.parse_args()
+    use_dist_binary()
     if options.quick:
         options.seconds, options.repeats = 2, 1
     systems = {name: start for name, start in SYSTEMS.items() if name == "Ottla" or not options.no_kafka}
