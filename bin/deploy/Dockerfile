@@ -9,7 +9,7 @@ RUN apt-get update && apt-get install -y --no-install-recommends busybox
 WORKDIR /source
 COPY . .
 RUN --mount=type=cache,target=/usr/local/cargo/registry --mount=type=cache,target=/source/target \
-    cargo build --release --locked -p ottla && bin/deploy/image/assemble target/release/ottla /image
+    cargo build --profile dist --locked -p ottla && bin/deploy/image/assemble target/dist/ottla /image
 
 FROM scratch
 LABEL org.opencontainers.image.title="Ottla"
