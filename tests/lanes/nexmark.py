@@ -6,6 +6,9 @@
 Both engines read JSON from topics of one partition, write JSON exactly once, and commit each second. The broker's work is not counted.
 The embedded engine is a new process for each query, and counts from its CREATE. Flink counts its task manager and its job manager,
 without their JIT compilers. It first runs one query for nothing, and the first part of each query is not counted either.
+Flink runs queries in its own SQL, not the translations. It keeps state in its heap, and for q20 in RocksDB. An event is a record that
+the query reads. Memory is the peak resident size; for Flink, that of both processes with default sizes, which run all queries in turn.
+A busy machine favours Ottla: Flink then takes more checkpoints for the same events, and its JIT compilers finish later.
 """
 import argparse
 import contextlib
