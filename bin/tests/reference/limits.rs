@@ -1,10 +1,9 @@
-//! Checks that the book's pages about limits agree with the constants in all files named `limits.rs`.
+//! Checks that the book's page `limits.md` agrees with the constants in the files named `limits.rs`.
 //!
-//! The book's page `all-limits.md` lists each limit constant with its doc comment. The page `limits.md` explains some limits in
-//! prose. There, an HTML comment after each value names its constant, so that this test can check the value:
+//! On that page, an HTML comment after each value names its constant, so that this test can check the value:
 //! `100 MiB<!--REQUEST_BYTES_MAX-->`.
 
-use super::{expect, read, section, sources, with_generated};
+use super::{expect, read, sources};
 use regex::{Captures, Regex};
 use std::collections::BTreeMap;
 
@@ -15,7 +14,7 @@ type Values = BTreeMap<String, i128>;
 fn the_book_lists_the_limits() {
     let constant = Regex::new(r"(?m)((?:^///[^\n]*\n)+)pub(?:\([a-z]+\))? const ([A-Z0-9_]+): ([^=]+) =([^;]+);").expect("valid");
     let files = [
-        "core/src",
+        "core",
         "net/src",
         "bin/src",
         "bin/system/src",
@@ -30,24 +29,19 @@ fn the_book_lists_the_limits() {
     ]
     .map(sources)
     .concat();
-    let (mut generated, mut values, mut shown) = (String::new(), Values::new(), BTreeMap::new());
-    for (path, text) in files.iter().filter(|(path, _)| path.ends_with("/limits.rs")) {
+    let (mut values, mut shown) = (Values::new(), BTreeMap::new());
+    for (_, text) in files.iter().filter(|(path, _)| path.ends_with("/limits.rs")) {
         // A constant may name a later one.
         for found in constant.captures_iter(text).chain(constant.captures_iter(text)) {
             values.extend(value(&found[4], &values).map(|value| (found[2].to_owned(), value)));
         }
-        let mut rows = Vec::new();
         for found in constant.captures_iter(text) {
-            let (_, [comment, name, kind, expression]) = found.extract();
+            let (_, [_, name, kind, expression]) = found.extract();
             let amount = value(expression, &values).map(|value| with_unit(name, kind, value));
             let amount = amount.unwrap_or_else(|| format!("`{}`", Vec::from_iter(expression.split_whitespace()).join(" ")));
-            let words = comment.split_whitespace().filter(|word| *word != "///").collect::<Vec<_>>().join(" ");
-            rows.push(vec![format!("`{name}`"), amount.clone(), words.replace("[`", "`").replace("`]", "`")]);
             shown.entry(name).or_insert(amount);
         }
-        generated += &section(&format!("`{path}`"), &["limit", "value", "meaning"], rows);
     }
-    expect("all-limits.md", &with_generated("all-limits.md", &generated));
     let marked = Regex::new(r"[0-9][0-9,]*(?: [A-Za-z]+)?<!--([A-Z0-9_]+)-->").expect("valid");
     let true_value = |found: &Captures<'_>| {
         format!("{}<!--{}-->", shown.get(&found[1]).unwrap_or_else(|| panic!("there is no limit {}", &found[1])), &found[1])

@@ -29,7 +29,7 @@ pub(super) fn documents(tree: &Tree) -> impl Iterator<Item = &super::tree::File>
 
 /// The documents for users: the README and the pages of the book, except those whose words come from the code.
 pub(super) fn manual(tree: &Tree) -> impl Iterator<Item = &super::tree::File> {
-    const GENERATED: [&str; 3] = ["bin/book/src/settings.md", "bin/book/src/metrics.md", "bin/book/src/all-limits.md"];
+    const GENERATED: [&str; 2] = ["bin/book/src/settings.md", "bin/book/src/metrics.md"];
     let is_written = |f: &&super::tree::File| !GENERATED.contains(&f.path.as_str());
     tree.select("", ".md").filter(|f| f.path == "README.md" || f.path.starts_with("bin/book/")).filter(is_written)
 }
