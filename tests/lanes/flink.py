@@ -4,7 +4,7 @@
     cargo build --release -p ottla && python3 tests/lanes/flink.py      about three minutes; needs Java 17 and Maven
     python3 tests/lanes/flink.py --guarantee at-least-once              must fail: shows that the check finds duplicates
 
-By hand, not in CI. The SQL is that of the book's page `flink.md`. Flink's format `avro-confluent` uses Confluent's Java client for
+By hand, not in CI. The SQL is that of the book's page `recipes/flink.md`. Flink's format `avro-confluent` uses Confluent's Java client for
 the registry. The first run installs Flink from PyPI and Maven below target/ci.
 """
 import argparse
@@ -145,7 +145,7 @@ class Flink(LocalFlink):
         super().__init__(home, os.path.join(folder, "flink"), free_ports(3), settings, with_parent())
 
     def submit(self, bootstrap, registries, guarantee):
-        for step in (step for step in Page("flink.md").steps if step.file):
+        for step in (step for step in Page("recipes/flink.md").steps if step.file):
             sql = step.code
             for option, value in [("bootstrap.servers", bootstrap), ("avro-confluent.url", registries), ("delivery-guarantee", guarantee)]:
                 sql = re.sub(r"(%s' = ')[^']*" % re.escape(option), r"\g<1>" + value, sql)
