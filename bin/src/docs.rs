@@ -110,9 +110,13 @@ fn list() -> String {
     lines
 }
 
-/// The page of this name, or else the only one whose name or title has these letters.
+/// The page of this name or former name, or else the only one whose name or title has these letters.
 fn find(wanted: &str) -> Result<&'static str, Failed> {
     let word = wanted.trim_end_matches(".md").trim_end_matches(".html").to_lowercase();
+    let mut moved = text("moved.txt").lines().filter_map(|line| line.split_once('\t'));
+    if let Some((_, name)) = moved.find(|(former, _)| *former == word) {
+        return Ok(name);
+    }
     let near = pages().filter(|(name, title, _)| name.contains(&word) || title.to_lowercase().contains(&word));
     let near: Vec<&'static str> = near.map(|(name, ..)| name).collect();
     match (near.iter().find(|name| **name == word), near.as_slice()) {

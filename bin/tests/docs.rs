@@ -94,3 +94,12 @@ fn the_console_serves_the_book() {
     let without_slash = http.get("/docs");
     assert_eq!((without_slash.status, without_slash.header("location")), (308, Some("docs/")));
 }
+
+#[test]
+fn the_former_name_of_a_page_leads_to_the_page() {
+    let (_broker, http) = Broker::with_console("docs-moved", "");
+    for (former, name) in [("all-limits", "limits"), ("flink", "recipes/flink")] {
+        assert_eq!(docs(&[former, "--print"]), (true, docs(&[name, "--print"]).1));
+        assert!(http.get(&format!("/docs/{former}.html")).text().contains(&format!("content=\"0; url={name}.html\"")));
+    }
+}

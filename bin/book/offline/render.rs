@@ -1,4 +1,5 @@
 //! Turns the book into the files that the binary embeds: each page as HTML and as text, the pictures, and the list `pages.txt`.
+//! The former name of a page gets a file that leads to the page, and a line in `moved.txt`.
 //!
 //! The build script renders the book, so the binary has no Markdown parser and its build needs no mdBook. Screenshots would make
 //! the binary too large, so the embedded pages show their descriptions instead. A link to a file of the repository becomes plain
@@ -44,9 +45,21 @@ pub fn files(book: &Path) -> Vec<(String, Vec<u8>)> {
         files.push((format!("{}.txt", entry.name), text::of(&events)));
         files.extend(pictures.into_iter().map(|path| (path.clone(), read(&format!("src/{path}")))));
     }
+    let (settings, mut moved) = (read("book.toml"), String::new());
+    for (former, name) in settings.lines().filter_map(redirect) {
+        assert!(entries.iter().any(|entry| entry.name == name), "book.toml redirects to {name}, which is no page");
+        files.push((format!("{former}.html"), read("offline/moved.html").replace("{name}", name)));
+        moved += &format!("{former}\t{name}\n");
+    }
+    files.push(("moved.txt".to_owned(), moved));
     files.sort();
     files.dedup();
     files.into_iter().map(|(path, text)| (path, text.into_bytes())).collect()
+}
+
+/// The former and the current name of a page, from a line of mdBook's table of redirects.
+fn redirect(line: &str) -> Option<(&str, &str)> {
+    line.strip_prefix("\"/")?.strip_suffix(".html\"")?.split_once(".html\" = \"")
 }
 
 fn entries(summary: &str) -> Vec<Entry> {
