@@ -2,9 +2,10 @@
 //! `tests/src/tidy` implements each rule, with a test that shows that the rule detects a violation.
 
 use ottla_core::config::{BROKER_SETTINGS, OWN_TOPIC_SETTINGS, SCHEMA_SETTINGS, TOPIC_SETTINGS};
+use ottla_core::mutant::Mutant;
 use ottla_tests::tidy::settings::{Documented, NAMED_ONLY, untrue};
 use ottla_tests::tidy::{
-    Tree, advisories, book, circles, documented, expect_none, glossary, layers, limits, packages, readme, sources,
+    Tree, advisories, book, bugs, circles, documented, expect_none, glossary, layers, limits, packages, readme, sources,
 };
 
 #[test]
@@ -153,6 +154,18 @@ fn the_book_lists_the_apis_that_are_served() {
     let served = readme::api_table();
     if !rewritten(PAGE, text, &text.replace(&format!("-->\n{shown}<!--"), &format!("-->\n{served}<!--"))) {
         assert_eq!(shown, served, "`cargo fix-all` rewrites the table");
+    }
+}
+
+#[test]
+fn the_book_lists_every_deliberate_bug_with_its_check() {
+    let tree = Tree::read();
+    let text = tree.text(bugs::PAGE).expect("the page exists");
+    let shown = readme::marked(text, "bug-table").expect("the page has the markers of its table");
+    let catalogue: Vec<(u32, &str)> = Mutant::ALL.iter().map(|(number, bug)| (*number, bug.description())).collect();
+    let table = bugs::table(&tree, &catalogue).expect("each bug has a plan");
+    if !rewritten(bugs::PAGE, text, &text.replace(&format!("-->\n{shown}<!--"), &format!("-->\n{table}<!--"))) {
+        assert_eq!(shown, table, "`cargo fix-all` rewrites the table");
     }
 }
 

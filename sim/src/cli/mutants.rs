@@ -1,6 +1,5 @@
 //! `sim mutants`: measures how well the simulator finds deliberate bugs (*mutants*). For each bug, it runs random seeds until a
-//! check fails, and minimizes that failure. It can also rewrite the regression tests in `sim/plans` and the manual's page about
-//! these bugs.
+//! check fails, and minimizes that failure. It can also rewrite the regression tests in `sim/plans`.
 
 mod table;
 
@@ -30,9 +29,9 @@ Usage: cargo sim mutants [OPTIONS]
   --max-seeds N         a bug survives if one search needs more seeds (default 5000)
   --shrink-seconds N    shrink each bug for at most so long, 0 for not at all (default 60)
   --workers N           number of threads (default: one per processor)
-  --write               renew the plans of these bugs in sim/plans, and their rows in the book
-  --madsim              under madsim: try each bug's plans, then search once, and shrink nothing; --write lists the survivors in
-                        the book
+  --write               renew the plans of these bugs in sim/plans; `cargo fix-all` then renews the book's table
+  --madsim              under madsim: try each bug's plans, then search once, and shrink nothing; --write saves the survivors in
+                        target/sim/madsim-survivors.md
   --dice N              with --madsim: run each plan with so many dice before the search (default 300)
 
 Exit code: 0 if every bug died, 1 if one survived or if a plan failed without a deliberate bug.
@@ -89,14 +88,11 @@ pub fn parse(words: &mut Words) -> Result<Job, String> {
     if words.flag("--madsim") {
         let Hunt { bugs, base, seeds_max, workers, writes, .. } = hunt;
         if writes && only.is_some() {
-            return Err("the book's list for madsim covers all bugs, so --write takes no --only".into());
+            return Err("the list of survivors covers all bugs, so --write takes no --only".into());
         }
         let dice = words.number("--dice", survivors::DICE)?;
         let search = Search { bugs, dice, seeds: base..base.saturating_add(seeds_max), workers, writes };
         return Ok(Box::new(move || search.run()));
-    }
-    if hunt.writes && hunt.limit != Duration::from_secs(table::SHRINK_SECONDS) {
-        return Err("the book's table has the default time to shrink, so --write takes no --shrink-seconds".into());
     }
     Ok(Box::new(move || hunt.run()))
 }
@@ -112,10 +108,6 @@ impl Hunt {
             );
             if let Some(plan) = plan.filter(|_| !self.limit.is_zero()) {
                 strays.extend(self.shrink(bug, &plan, &mut row)?);
-            }
-            if self.writes {
-                // A run that is interrupted keeps the rows that it has.
-                table::renew_page(&row)?;
             }
             rows.push(row);
         }

@@ -18,8 +18,8 @@ pub const DICE: u64 = 300;
 /// The goal: so many percent of the bugs die.
 const DEAD_PERCENT_MIN: usize = 90;
 
-const PAGE: &str = "bin/book/src/deliberate-bugs.md";
-const MARKERS: (&str, &str) = ("<!-- madsim-bugs -->\n", "<!-- /madsim-bugs -->");
+/// The file in which `--write` saves the result.
+const LIST: &str = "target/sim/madsim-survivors.md";
 
 /// A search for some bugs.
 pub struct Search {
@@ -31,7 +31,7 @@ pub struct Search {
     pub seeds: Range<u64>,
     /// Number of threads.
     pub workers: usize,
-    /// Whether to renew the list in the book.
+    /// Whether to save the list of survivors.
     pub writes: bool,
 }
 
@@ -82,9 +82,7 @@ impl Search {
         let text = self.text(&survivors);
         super::print(&text)?;
         if self.writes {
-            let path = files::root().join(PAGE);
-            let page = std::fs::read_to_string(&path).map_err(|error| format!("{PAGE} can't be read: {error}"))?;
-            files::write(&path, &renewed(&page, &text).ok_or_else(|| format!("{PAGE} lacks the markers of its list"))?)?;
+            files::write(&files::root().join(LIST), &text)?;
         }
         let is_enough = 100 * (self.bugs.len() - survivors.len()) >= DEAD_PERCENT_MIN * self.bugs.len();
         if !is_enough {
@@ -126,11 +124,6 @@ impl Search {
     }
 }
 
-fn renewed(page: &str, text: &str) -> Option<String> {
-    let (before, rest) = page.split_once(MARKERS.0)?;
-    Some([before, MARKERS.0, text, MARKERS.1, rest.split_once(MARKERS.1)?.1].concat())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -139,8 +132,7 @@ mod tests {
     fn a_bug_dies_by_its_plan_and_a_survivor_fails_the_search_and_is_named() {
         let search = |dice| Search { bugs: vec![Mutant::Canary], dice, seeds: 0..0, workers: 1, writes: false };
         assert_eq!((search(20).run(), search(0).run()), (Ok(0), Ok(1)));
-        let page = std::fs::read_to_string(files::root().join(PAGE)).expect("the book is there");
-        let page = renewed(&page, &search(0).text(&[Mutant::Canary])).expect("it has markers");
-        assert!(page.contains("0 of 1 deliberate bugs die") && page.contains(&format!("- Bug {}: ", Mutant::Canary.number())));
+        let list = search(0).text(&[Mutant::Canary]);
+        assert!(list.contains("0 of 1 deliberate bugs die") && list.contains(&format!("- Bug {}: ", Mutant::Canary.number())));
     }
 }

@@ -5,6 +5,7 @@
 
 pub mod advisories;
 pub mod book;
+pub mod bugs;
 pub mod circles;
 pub mod documented;
 pub mod glossary;

@@ -1,10 +1,7 @@
 //! Writes a Markdown table of the deliberate bugs that test the simulator's checks, and sentences that compare the results with
-//! the goals. A page of the manual has the same text.
+//! the goals.
 
 use ottla_core::mutant::Mutant;
-use ottla_core::sorted::SortedMap;
-use ottla_sim::campaign::mutant_of;
-use ottla_sim::files;
 use ottla_sim::shrink::{FAULTS_GOAL, OPERATIONS_GOAL, is_small};
 
 /// Number of searches for each bug.
@@ -18,8 +15,6 @@ const SMALL_PERCENT: usize = 95;
 /// within so many seconds.
 pub const SHRINK_SECONDS: u64 = 60;
 
-const PAGE: &str = "bin/book/src/deliberate-bugs.md";
-const MARKERS: (&str, &str) = ("<!-- bug-table -->\n", "<!-- /bug-table -->");
 const HEAD: &str = "\
 | bug | mistake | seeds, median | seeds of each search | CPU s, median | check | faults | operations | shrunk in s |
 |--:|---|--:|---|--:|---|--:|--:|--:|
@@ -75,21 +70,6 @@ impl Row {
         let (number, mistake, cpu) = (self.bug.number(), self.bug.description(), seconds(self.cpu_ms));
         format!("| {number} | {mistake} | {median} | {} | {cpu} | {} | {shrunk} |\n", self.all_seeds(), self.check)
     }
-
-    /// The row in a line of the table. `None` for other lines, and for a bug that is gone.
-    fn read(line: &str) -> Option<Row> {
-        let cells: Vec<&str> = line.split('|').map(str::trim).collect();
-        let ["", number, _, _, seeds, cpu, check, faults, operations, seconds, ""] = cells[..] else { return None };
-        let ms = |text: &str| Some(text.replace('.', "").parse::<u64>().ok()? * 10);
-        Some(Row {
-            bug: mutant_of(number.parse().ok()?).ok()?,
-            seeds: seeds.split(", ").filter_map(|seeds| seeds.parse().ok()).collect(),
-            survived: seeds.split_once('>').and_then(|(_, seeds)| seeds.parse().ok()),
-            cpu_ms: ms(cpu)?,
-            check: check.into(),
-            shrunk: faults.parse().ok().zip(operations.parse().ok()).zip(ms(seconds)),
-        })
-    }
 }
 
 /// The table, and below it one sentence for each goal. The shrinker had `seconds` for each bug.
@@ -128,27 +108,12 @@ pub fn text(rows: &[Row], seconds: u64) -> String {
     text
 }
 
-/// Puts a row into the book's page. The rows of the other bugs stay.
-pub fn renew_page(row: &Row) -> Result<(), String> {
-    let path = files::root().join(PAGE);
-    let page = std::fs::read_to_string(&path).map_err(|error| format!("{PAGE} can't be read: {error}"))?;
-    files::write(&path, &renewed(&page, row).ok_or_else(|| format!("{PAGE} lacks the markers of its table"))?)
-}
-
-fn renewed(page: &str, row: &Row) -> Option<String> {
-    let (before, rest) = page.split_once(MARKERS.0)?;
-    let (table, after) = rest.split_once(MARKERS.1)?;
-    let rows: SortedMap<u32, Row> =
-        table.lines().filter_map(Row::read).chain([row.clone()]).map(|row| (row.bug.number(), row)).collect();
-    Some([before, MARKERS.0, &text(&rows.into_values().collect::<Vec<_>>(), SHRINK_SECONDS), MARKERS.1, after].concat())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn a_new_row_keeps_the_others_and_a_survivor_misses_the_goals() {
+    fn a_row_has_its_figures_and_a_survivor_misses_the_goals() {
         let dead = Row {
             seeds: vec![9, 1, 4],
             cpu_ms: 120,
@@ -156,12 +121,12 @@ mod tests {
             shrunk: Some(((1, 2), 1_500)),
             ..Row::new(Mutant::Canary)
         };
-        let page = renewed(&format!("a\n{}{}\nb", MARKERS.0, MARKERS.1), &dead).expect("it has markers");
+        let page = text(std::slice::from_ref(&dead), SHRINK_SECONDS);
         assert!(page.contains("| 4 | 9, 1, 4 | 0.12 | I7 | 1 | 2 | 1.50 |") && !page.contains("NOT MET"), "{page}");
         assert_eq!(page.matches("met so far").count(), 2, "{page}");
         let alive = Row { survived: Some(5_000), ..Row::new(Mutant::AckBeforeFsync) };
-        let page = renewed(&page, &alive).expect("it has markers");
-        assert_eq!(page.lines().filter_map(Row::read).collect::<Vec<_>>(), [alive, dead]);
+        let page = text(&[alive, dead], SHRINK_SECONDS);
+        assert!(page.contains("| **SURVIVED** | >5000 |"), "{page}");
         assert_eq!(page.matches("NOT MET").count(), 2, "{page}");
     }
 }
