@@ -57,6 +57,10 @@ impl SimStore {
         self.delay_us_max = self.delay_us_max.min(2_000);
     }
 
+    pub(crate) fn set_away(&mut self, is_away: bool) {
+        self.away_ppm = if is_away { 1_000_000 } else { 0 };
+    }
+
     pub(crate) fn draw_fate(&mut self, now: u64, operation: &StoreOp) -> Fate {
         self.operations += 1;
         let mut dice = draw(self.seed, Stream::Store, &[0, self.operations]);

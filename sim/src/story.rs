@@ -9,6 +9,7 @@
 
 mod damage;
 mod frames;
+mod tiers;
 
 use crate::check::promises::Note;
 use crate::cluster::{Cluster, Happening, contiguous};

@@ -29,7 +29,7 @@ fn check(file: &Path) -> Result<(), String> {
 #[test]
 fn every_story_is_true() {
     let files = stories();
-    assert!(files.len() >= 53, "found only {} stories", files.len());
+    assert!(files.len() >= 69, "found only {} stories", files.len());
     let wrong: Vec<String> = std::thread::scope(|scope| {
         let playing: Vec<_> = files.iter().map(|file| scope.spawn(|| check(file))).collect();
         playing.into_iter().filter_map(|story| story.join().expect("no story panics").err()).collect()

@@ -7,6 +7,9 @@ mod admin;
 mod faults;
 mod fetching;
 mod groups;
+mod imports;
+mod queues;
+mod streams;
 mod time;
 mod transactions;
 
@@ -45,6 +48,10 @@ pub struct Actor {
     consumers: Vec<Consumer>,
     /// Transactional producers, by name.
     producers: SortedMap<String, Producer>,
+    /// Requests to end a transaction that are stuck in the network, by name.
+    stuck: SortedMap<String, transactions::StuckEnd>,
+    /// Members of share groups, by name.
+    workers: SortedMap<String, queues::Worker>,
     /// The partitions that consumers got or gave up during the present command.
     news: Vec<String>,
 }
@@ -59,6 +66,8 @@ impl Actor {
     pub fn act(&mut self, command: &Command) -> Lines {
         let mut lines = match command.verb.as_str() {
             "kill" | "restart" | "pause" | "resume" | "leave" if self.is_consumer(command) => self.hit_consumer(command),
+            "kill" if self.is_worker(command) => self.kill_worker(command),
+            "stop" | "restart" if command.objects == ["store"] => self.hit_store(command),
             "join" => self.join(command),
             "consume" => self.consume(command),
             "commit" => self.commit(command),
@@ -69,10 +78,18 @@ impl Actor {
             "send-offsets" => self.send_offsets(command),
             "commit-transaction" | "abort-transaction" => self.end_transaction(command),
             "describe-transaction" => self.describe_transaction(command),
+            "arrive" => self.arrive(command),
+            "describe-tasks" => self.describe_tasks(command),
+            "find-coordinator" => self.find_coordinator(command),
+            "start-workers" => self.start_workers(command),
+            "take" => self.take(command),
+            "accept" | "release" | "reject" => self.acknowledge(command),
+            "import" => self.import(command),
+            "end-import" => self.end_import(command),
             "cluster" => self.cluster(command),
             "create-topic" => self.create_topic(command),
             "delete-topic" => self.delete_topic(command),
-            "alter-config" => self.alter_config(command),
+            "alter-config" | "alter-group" => self.alter_config(command),
             "add-partitions" => self.add_partitions(command),
             "elect" => self.elect(command),
             "order" => self.order(command),
@@ -142,6 +159,9 @@ impl Actor {
             let leader: i32 = leader.parse().map_err(|_| format!("{leader} is no broker"))?;
             let others = (0..self.brokers).filter(|b| *b != leader);
             assignments.push(Assignments { partition_index: index, broker_ids: std::iter::once(leader).chain(others).collect() });
+        }
+        if command.option("remote.storage.enable") == Some("true") {
+            self.world()?.check_tiers_of(&name);
         }
         let is_assigned = !assignments.is_empty();
         let configs =
@@ -308,13 +328,14 @@ impl Actor {
             "latest" => -1,
             "earliest" => -2,
             "greatest" => -3,
+            "earliest-local" => -4,
             other => other.parse().map_err(|_| format!("at-time={other}"))?,
         };
         let at = self.leader_or_at(command, &topic, partition)?;
         let partition = list_offsets::request::Partitions { partition_index: partition, current_leader_epoch: -1, timestamp };
         let topic = list_offsets::request::Topics { name: topic.into(), partitions: vec![partition] };
         let request = list_offsets::ListOffsetsRequest { replica_id: -1, topics: vec![topic], ..Default::default() };
-        let line = match self.call(at, &request, 7, PATIENCE_MS) {
+        let line = match self.call(at, &request, 8, PATIENCE_MS) {
             Err(silence) => silent(at, silence),
             Ok(response) => {
                 let found =

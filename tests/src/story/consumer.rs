@@ -5,6 +5,8 @@
 //!
 //! Source: Kafka's `AbstractCoordinator` and `ConsumerCoordinator`; KIP-345, KIP-429, KIP-848.
 
+mod streams;
+
 use super::actor::error_name;
 use super::coordinator::{Key, coordinator};
 use bytes::Bytes;
@@ -13,6 +15,7 @@ use ottla_core::protocol::messages::heartbeat::HeartbeatRequest;
 use ottla_core::protocol::messages::join_group::{self, JoinGroupRequest, JoinGroupResponse};
 use ottla_core::protocol::messages::leave_group::{self, LeaveGroupRequest};
 use ottla_core::protocol::messages::metadata::{self, MetadataRequest};
+use ottla_core::protocol::messages::streams_group_heartbeat::StreamsGroupHeartbeatRequest;
 use ottla_core::protocol::messages::sync_group::{self, SyncGroupRequest, SyncGroupResponse};
 use ottla_core::protocol::{ErrorCode, Text, Uuid};
 use ottla_core::sorted::{SortedMap, SortedSet};
@@ -40,6 +43,8 @@ pub(super) enum Protocol {
     Cooperative,
     /// The coordinator assigns partitions.
     Consumer,
+    /// The coordinator assigns the tasks of a Streams application.
+    Streams,
 }
 
 /// The settings of a consumer.
@@ -78,6 +83,7 @@ enum Asked {
     Sync,
     Heartbeat,
     ConsumerHeartbeat,
+    StreamsHeartbeat,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -95,6 +101,8 @@ pub(super) struct Consumer {
     pub(super) settings: Settings,
     /// The offset that it reads next, of each partition that it has. `None`: it begins at the committed offset.
     pub(super) positions: SortedMap<Partition, Option<i64>>,
+    /// The tasks of which a member of a streams group keeps a copy.
+    standby: SortedSet<Partition>,
     /// The partitions of its topics, by topic id.
     known: SortedMap<Uuid, SortedSet<Partition>>,
     client: usize,
@@ -120,6 +128,7 @@ impl Consumer {
             name: name.to_string(),
             settings,
             positions: SortedMap::new(),
+            standby: SortedSet::new(),
             known: SortedMap::new(),
             client,
             process: Process::Ended,
@@ -143,8 +152,12 @@ impl Consumer {
 
     /// A consumer of the consumer protocol draws its id itself. The coordinator names the others.
     fn new_id(&self) -> Text {
-        let is_named = self.settings.protocol == Protocol::Consumer;
+        let is_named = !self.is_classic();
         if is_named { format!("{}-{}", self.name, self.ids.len() + 1).into() } else { Text::default() }
+    }
+
+    fn is_classic(&self) -> bool {
+        matches!(self.settings.protocol, Protocol::Eager | Protocol::Cooperative)
     }
 
     /// Ends the process, without a word to the coordinator.
@@ -153,6 +166,7 @@ impl Consumer {
             world.disconnect(self.client, broker(at));
         }
         self.positions.clear();
+        self.standby.clear();
         (self.process, self.stage, self.waiting, self.epoch) = (Process::Ended, Stage::Outside, None, 0);
         self.changed_at = world.now_us();
     }
@@ -219,6 +233,9 @@ impl Consumer {
                 let request = self.consumer_heartbeat(self.epoch);
                 (Asked::ConsumerHeartbeat, world.send(client, to, 1, &request))
             }
+            _ if self.settings.protocol == Protocol::Streams => {
+                (Asked::StreamsHeartbeat, world.send(client, to, 0, &self.streams_heartbeat(self.epoch)))
+            }
             Stage::Outside => {
                 if self.settings.protocol == Protocol::Eager {
                     self.keep("revoked", &SortedSet::new());
@@ -262,12 +279,16 @@ impl Consumer {
             Asked::ConsumerHeartbeat => {
                 world.answer::<ConsumerGroupHeartbeatRequest>(ticket, 0).map(|response| self.heard(world.now_us(), &response))
             }
+            Asked::StreamsHeartbeat => {
+                let response = world.answer::<StreamsGroupHeartbeatRequest>(ticket, 0);
+                response.map(|response| self.heard_of_tasks(world.now_us(), &response))
+            }
         };
         let is_patient = matches!(asked, Asked::Join) || world.now_us() < sent_at + PATIENCE_US;
         match code {
             Ok(0) => {
                 self.heard_at = sent_at;
-                if !matches!(asked, Asked::ConsumerHeartbeat) {
+                if self.is_classic() {
                     self.heartbeat_at = world.now_us() + HEARTBEAT_US;
                 }
             }
@@ -288,7 +309,8 @@ impl Consumer {
             self.stage = Stage::Outside;
         } else if is(&[ErrorCode::UnknownMemberId, ErrorCode::IllegalGeneration, ErrorCode::FencedMemberEpoch]) {
             self.keep("lost", &SortedSet::new());
-            if is(&[ErrorCode::UnknownMemberId]) && self.settings.protocol != Protocol::Consumer {
+            self.standby.clear();
+            if is(&[ErrorCode::UnknownMemberId]) && self.is_classic() {
                 self.ids.push(Text::default());
             }
             (self.epoch, self.stage) = (0, Stage::Outside);
@@ -434,6 +456,8 @@ impl Consumer {
             if self.settings.protocol == Protocol::Consumer {
                 let request = self.consumer_heartbeat(if is_static { -2 } else { -1 });
                 world.request(self.client, broker(at), 1, &request)?;
+            } else if self.settings.protocol == Protocol::Streams {
+                world.request(self.client, broker(at), 0, &self.streams_heartbeat(-1))?;
             } else if !is_static {
                 let members = vec![leave_group::request::Members { member_id, ..Default::default() }];
                 let request = LeaveGroupRequest { group_id: Text::from(&self.settings.group), members, ..Default::default() };

@@ -9,15 +9,22 @@ use ottla_core::protocol::messages::{
 /// Kafka's resource types in requests about settings.
 const TOPIC: i8 = 2;
 const BROKER: i8 = 4;
+const GROUP: i8 = 32;
 
 impl Actor {
-    /// `alter-config T NAME=VALUE …`; the topic `brokers` stands for all brokers.
+    /// `alter-config T NAME=VALUE …`; the topic `brokers` stands for all brokers. `alter-group` changes a group.
     pub(super) fn alter_config(&mut self, command: &Command) -> Lines {
         use incremental_alter_configs::request::{Configs, Resources};
         let name = command.object()?.to_string();
         let settings = command.settings().into_iter();
         let configs = settings.map(|(name, value)| Configs { name: name.into(), config_operation: 0, value: Some(value.into()) });
-        let (resource_type, resource_name) = if name == "brokers" { (BROKER, "") } else { (TOPIC, name.as_str()) };
+        let deleted = command.option("delete").map(|name| Configs { name: name.into(), config_operation: 1, value: None });
+        let configs = configs.chain(deleted);
+        let (resource_type, resource_name) = match (command.verb.as_str(), name.as_str()) {
+            ("alter-group", group) => (GROUP, group),
+            (_, "brokers") => (BROKER, ""),
+            (_, topic) => (TOPIC, topic),
+        };
         let resource = Resources { resource_type, resource_name: resource_name.into(), configs: configs.collect() };
         let request =
             incremental_alter_configs::IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: false };

@@ -59,6 +59,13 @@ impl Actor {
         Ok(vec![line])
     }
 
+    /// `stop store`, `restart store`: the remote store of tiered storage keeps its objects.
+    pub(super) fn hit_store(&mut self, command: &Command) -> Lines {
+        let is_away = command.verb == "stop";
+        self.world()?.set_store_away(is_away);
+        Ok(vec![format!("the remote store is {}", if is_away { "away" } else { "back" })])
+    }
+
     /// `heal`: repairs all links.
     pub(super) fn heal(&mut self) -> Lines {
         self.isolated.clear();

@@ -43,7 +43,8 @@ impl Actor {
             "eager" => Protocol::Eager,
             "cooperative" => Protocol::Cooperative,
             "consumer" => Protocol::Consumer,
-            other => return Err(format!("protocol={other} is not eager, cooperative or consumer")),
+            "streams" => Protocol::Streams,
+            other => return Err(format!("protocol={other} is not eager, cooperative, consumer or streams")),
         };
         let topics = command.option("topics").map(list).unwrap_or_default();
         let pattern = command.option("pattern").map(Text::from);
@@ -355,7 +356,16 @@ impl Actor {
         Ok(lines)
     }
 
-    fn member_line(&self, id: &Text, share: &[Partition]) -> String {
+    /// `find-coordinator G`.
+    pub(super) fn find_coordinator(&mut self, command: &Command) -> Lines {
+        let (group, brokers) = (command.object()?, self.reachable());
+        Ok(vec![match coordinator(self.world()?, ASKING, &brokers, &Key::from(group)) {
+            Some(at) => format!("broker {at} coordinates {group}"),
+            None => format!("{group} has no coordinator"),
+        }])
+    }
+
+    pub(super) fn member_line(&self, id: &Text, share: &[Partition]) -> String {
         let name = self.consumers.iter().find(|consumer| consumer.had_id(id)).map_or(id.as_str(), |consumer| &consumer.name);
         format!("{name}: {}", if share.is_empty() { "no partitions".to_string() } else { names(share) })
     }

@@ -1,7 +1,7 @@
 //! Commands of a story about transactions, in the words of Kafka's producer API.
 
 use super::time::millis;
-use super::{Actor, Lines, error_name};
+use super::{Actor, Lines, PATIENCE_MS, error_name, index, silent};
 use crate::story::Command;
 use crate::story::coordinator::Key;
 use crate::story::producer::{Producer, Protocol};
@@ -14,6 +14,14 @@ use ottla_core::protocol::messages::txn_offset_commit::{TxnOffsetCommitRequest, 
 use ottla_core::protocol::{ErrorCode, Text};
 use ottla_core::record::BatchBuilder;
 use ottla_core::sorted::{SortedMap, SortedSet};
+
+/// A producer's first try to end a transaction. The producer has given it up, and has sent the request again.
+pub(super) struct StuckEnd {
+    request: EndTxnRequest,
+    version: i16,
+    /// The coordinator at that time.
+    at: i32,
+}
 
 impl Actor {
     fn producer(&mut self, name: &str) -> Result<&mut Producer, String> {
@@ -126,7 +134,7 @@ impl Actor {
         }])
     }
 
-    /// `commit-transaction NAME`, `abort-transaction NAME`.
+    /// `commit-transaction NAME`, `abort-transaction NAME`. With `stuck=x`, only the second try arrives.
     pub(super) fn end_transaction(&mut self, command: &Command) -> Lines {
         let name = command.object()?;
         let is_commit = command.verb == "commit-transaction";
@@ -139,13 +147,32 @@ impl Actor {
         };
         let key = Key::Transaction(producer.transactional_id);
         let version = producer.protocol.end_version();
-        let (_, answer) = self.ask_coordinator(key, version, &request, |answer| answer.error_code)?;
+        let (at, answer) = self.ask_coordinator(key, version, &request, |answer| answer.error_code)?;
+        if let Some(label) = command.option("stuck") {
+            self.stuck.insert(label.to_string(), StuckEnd { request, version, at });
+        }
         let word = if is_commit { "committed" } else { "aborted" };
         if answer.error_code != 0 {
             return Ok(vec![format!("{name}: not {word}, {}", error_name(answer.error_code))]);
         }
         self.producer(name)?.go_on((answer.producer_id, answer.producer_epoch));
         Ok(vec![format!("{name}: transaction {word}")])
+    }
+
+    /// `arrive x`: a stuck request reaches its broker on its old connection. The producer never sees the answer.
+    pub(super) fn arrive(&mut self, command: &Command) -> Lines {
+        let label = command.object()?;
+        let StuckEnd { request, version, at } = self.stuck.remove(label).ok_or(format!("nothing was sent with stuck={label}"))?;
+        let client = self.next_sending()?;
+        let sent = self.world()?.send(client, index(at), version, &request);
+        let word = if request.committed { "commit" } else { "abort" };
+        let line = match self.receive::<EndTxnRequest>(sent, PATIENCE_MS) {
+            Err(silence) => silent(at, silence),
+            Ok(answer) if answer.error_code == 0 => format!("broker {at} accepts the late {word}"),
+            Ok(answer) => format!("broker {at} refuses the late {word}: {}", error_name(answer.error_code)),
+        };
+        self.advance(500)?;
+        Ok(vec![line])
     }
 
     /// `describe-transaction ID`: the state of a transactional id, its coordinator, and the partitions of the transaction.
