@@ -55,7 +55,7 @@ def old_hello(sender, to, klass=0):
 
 
 def heartbeat(term):
-    """A heartbeat of a leader of the controller's log (`core/src/raft/frame.rs`)."""
+    """A heartbeat of a leader of the controller's log (`core/replica/src/raft/frame.rs`)."""
     header = struct.pack("<BBBBI7Q", 1, 8, 0, 0, 0, 0, term, 0, 0, 0, 0, 0)
     return struct.pack("<BBHI", 1, 0, 0, len(header)) + header
 

@@ -1,5 +1,5 @@
 //! Simulates clients of the *tally*, a small coordinator that only keeps counters. The tally exists to test the code that all
-//! coordinators share (`core/src/coordinator`). Its counters must stay exact through crashes, coordinator moves and log
+//! coordinators share (`core/coordinator/src/coordinator`). Its counters must stay exact through crashes, coordinator moves and log
 //! truncations.
 //!
 //! While faults occur, simulated clients add to a counter of a test coordinator (the *tally*), read the counter, or wait until it

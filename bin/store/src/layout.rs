@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! backups/...     belongs to `ottla backup`
-//! tiered/...      belongs to the brokers, which name no object outside it (see `core/src/remote`)
+//! tiered/...      belongs to the brokers, which name no object outside it (see `core/replica/src/remote`)
 //!
 //! <folder>/<base offset, 20 digits>-<end offset, 20 digits>-<checksum, 16 hex digits>.log
 //! ```

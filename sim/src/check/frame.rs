@@ -1,4 +1,4 @@
-//! Parses the messages in a frame between brokers, for the simulator's checks and its list of events. `core/src/raft/frame.rs`
+//! Parses the messages in a frame between brokers, for the simulator's checks and its list of events. `core/replica/src/raft/frame.rs`
 //! shows the format.
 //!
 //! The simulator's parser of frames between brokers shares no code with the broker's, on purpose. It validates nothing, and stops

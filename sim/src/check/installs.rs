@@ -3,7 +3,7 @@
 //! A broker that installs a snapshot copies another broker's segments, and then records the installation in its file of Raft
 //! state. Once that record is durable, the simulator treats the copies as the broker's log, even after a crash or under their
 //! temporary names. If the copies are not durable by then, the broker acknowledges entries that it could lose, and the simulation
-//! fails (invariant I6 or I7: acknowledge only durable data). `core/src/raft/group/copying.rs` defines the order of the steps.
+//! fails (invariant I6 or I7: acknowledge only durable data). `core/replica/src/raft/group/copying.rs` defines the order of the steps.
 
 use super::breach::Breach;
 use super::watch::Watch;

@@ -1,6 +1,6 @@
 //! Reads the term, vote and voters of each log from one broker's file of Raft state (the *meta log*), as far as they are durable.
 //!
-//! `core/src/log/meta_log.rs` describes the format of the meta log, a broker's file of Raft state. After a 32-byte header, the
+//! `core/replica/src/log/meta_log.rs` describes the format of the meta log, a broker's file of Raft state. After a 32-byte header, the
 //! file is a sequence of checksummed records. Each record has a type number, and the simulator reads only these types: 1, 9 and
 //! 14 (voters), 2 (term and vote), 3 (durable index and commit index), 4 (log removed), 5 and 6 (truncations), 7 and 15 (log
 //! start), 8 and 16 (installation of a snapshot), 10 and 11 (whether the broker may have forgotten votes with a lost disk), 17

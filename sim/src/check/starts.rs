@@ -3,7 +3,7 @@
 //!
 //! The simulator checks a deletion of segments as soon as the broker has durably recorded its new log start offset, before any
 //! file is deleted. A deleted entry that was not committed violates I3 (committed entries survive). A replica that lacks the
-//! deleted entries catches up from a snapshot. `core/src/log/log_start.rs` describes how the broker moves its log start offset.
+//! deleted entries catches up from a snapshot. `core/replica/src/log/log_start.rs` describes how the broker moves its log start offset.
 
 use super::breach::{Breach, breach};
 use super::watch::{Watch, slot};

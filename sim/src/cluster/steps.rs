@@ -48,7 +48,7 @@ fn disk_step(action: &DiskAction) -> Step {
 }
 
 /// A frame carries many messages, and the most important one decides its kind. `headers` is the first slice of the frame, which
-/// has the headers of all messages (`core/src/raft/frame.rs`).
+/// has the headers of all messages (`core/replica/src/raft/frame.rs`).
 fn frame_step(headers: &[u8]) -> Step {
     let (mut at, mut most) = (FRAME_HEADER, Step::Heartbeat);
     while let Some(&[tag, kind]) = headers.get(at..at + 2) {

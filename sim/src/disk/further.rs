@@ -1,7 +1,7 @@
 //! Simulates an additional data folder that fails or is lost. The folder may hold any log except the controller's.
 //!
 //! The simulated disk has no symbolic links, and never moves a log between data folders. A real broker handles both outside its
-//! state machine, which is the part that the simulator tests. Source: the contract in `core/src/disk.rs`.
+//! state machine, which is the part that the simulator tests. Source: the contract in `core/base/src/disk.rs`.
 
 use super::{DiskChange, DiskEvent, Pending, SimDisk, is_of};
 use crate::dice::{Draw, Stream, draw};

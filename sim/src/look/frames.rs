@@ -1,4 +1,4 @@
-//! Describes a frame between two brokers in one sentence. `core/src/raft/frame.rs` draws the format.
+//! Describes a frame between two brokers in one sentence. `core/replica/src/raft/frame.rs` draws the format.
 
 use super::batches;
 use super::journal::Kind;

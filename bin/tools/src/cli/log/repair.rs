@@ -2,7 +2,7 @@
 //! releases of Ottla, a program that posed as a broker could make a replica store such a term.
 //!
 //! `ottla log repair` replaces impossibly high Raft terms (leader epochs) in the data folders of stopped brokers.
-//! `core/src/raft/term_repair.rs` chooses the new terms, and this module does the reading and writing.
+//! `core/replica/src/raft/term_repair.rs` chooses the new terms, and this module does the reading and writing.
 
 use crate::data_folder::lock;
 use crate::disk::{FoundDisk, Layout, META, sync_folder};
