@@ -1,5 +1,7 @@
 //! Holds the book's pages to the code. `UPDATE_EXPECT=1` rewrites the tables of functions.
 
+#![expect(clippy::disallowed_methods, reason = "these tests read and write the book")]
+
 use super::{aggregates, check_all, examples, run};
 use crate::functions::{CATEGORIES, Function, FunctionKind};
 
