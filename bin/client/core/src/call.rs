@@ -48,6 +48,8 @@ pub(crate) struct Call {
     coordinator: Option<i32>,
     in_flight: Option<(ApiKey, RequestId)>,
     backoff: Backoff,
+    /// Whether an attempt has got no answer. The broker may still get it, even after a later attempt.
+    pub(crate) has_stray: bool,
 }
 
 impl Call {
@@ -67,7 +69,11 @@ impl Call {
             return Poll::Pending;
         }
         let result = match ready!(self.poll_target(exchange)) {
-            Ok(target) => ready!(self.poll_once(exchange, target, version_max, request)).and_then(judge),
+            Ok(target) => {
+                let answer: Result<R::Response, Failure> = ready!(self.poll_once(exchange, target, version_max, request));
+                self.has_stray |= answer.is_err();
+                answer.and_then(judge)
+            }
             Err(failure) => Err(failure),
         };
         if result.is_err() {

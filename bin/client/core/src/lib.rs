@@ -36,6 +36,8 @@ mod reader;
 mod topic_lookup;
 mod topic_partition;
 mod transaction;
+#[cfg(test)]
+mod transaction_tests;
 
 pub use backoff::Backoff;
 pub use exchange::{Exchange, Outgoing, Outputs, RequestId, Response, Target, versions};

@@ -8,7 +8,7 @@ use ottla_base::protocol::{Bytes, ErrorCode, Message, encode_response};
 use ottla_base::record::{BatchBuilder, Draft, patch_offset_and_epoch};
 use std::task::Poll;
 
-fn at() -> TopicPartition {
+pub(crate) fn at() -> TopicPartition {
     TopicPartition::new(&"orders".into(), 0)
 }
 
@@ -21,7 +21,7 @@ fn answer<M: Message>(exchange: &mut Exchange, response: &M) -> Target {
     request.target
 }
 
-fn led_by_1() -> metadata::MetadataResponse {
+pub(crate) fn led_by_1() -> metadata::MetadataResponse {
     let partitions = vec![metadata::response::Partitions { leader_id: 1, isr_nodes: vec![1, 2], ..Default::default() }];
     let topics = vec![metadata::response::Topics { name: Some(at().topic), partitions, ..Default::default() }];
     metadata::MetadataResponse { topics, ..Default::default() }

@@ -284,6 +284,7 @@ impl Producer {
         let result = ready!(self.poll_end(exchange, false));
         self.failure = result.clone().err();
         // The brokers may have a dropped batch or not, so sequence numbers must begin again, with another epoch or id.
+        // That epoch also fences the cancelled requests.
         self.is_started &= self.transaction.as_ref().is_some_and(Transaction::is_version_2);
         Poll::Ready(result)
     }
@@ -295,6 +296,8 @@ impl Producer {
         if let Some(transaction) = &mut self.transaction {
             ready!(transaction.poll_offsets(exchange, self.identity))?;
             let next = ready!(transaction.poll_end(exchange, self.identity, is_commit))?;
+            // The next transaction gets the new epoch, so that a refusal does not hide this one's result.
+            self.is_started &= !transaction.take_strays();
             self.set_identity(next);
         }
         self.phase = Phase::Writing;

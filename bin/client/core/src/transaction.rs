@@ -3,6 +3,10 @@
 //! With `transaction.version` 2 (KIP-890), brokers add a partition or a group to the transaction when they get its first record
 //! or offset, and each commit or abort gives the producer a new epoch. With older versions, the producer adds them itself.
 //!
+//! With older versions, transactions also share an epoch. A late EndTxn would end the next transaction halfway, and a late
+//! TxnOffsetCommit would replace its offsets. So the producer takes a new epoch after an abort, and after a commit whose
+//! transaction had a request without an answer.
+//!
 //! A program that ends without a commit leaves its transaction open. The coordinator aborts it when a producer with the same
 //! transactional id starts, or when the transaction times out.
 
@@ -224,6 +228,15 @@ impl Transaction {
         self.partitions.clear();
         self.groups.values_mut().for_each(|group| group.is_added = false);
         Poll::Ready(Ok(if self.is_version_2() { next } else { identity }))
+    }
+
+    /// Whether a request since the last call may still arrive, and would count for the next transaction in this epoch.
+    pub(crate) fn take_strays(&mut self) -> bool {
+        let mut has_stray: bool = std::mem::take(&mut self.coordinator.has_stray);
+        for group in self.groups.values_mut() {
+            has_stray |= std::mem::take(&mut group.coordinator.has_stray);
+        }
+        has_stray && !self.is_version_2()
     }
 
     fn group(&mut self, name: &str) -> &mut Group {
