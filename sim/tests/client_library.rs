@@ -172,8 +172,7 @@ impl Run {
     /// Injects a fault, and returns the time until the next one.
     fn fault(&mut self) -> u64 {
         let broker = usize::try_from(self.random.bits() >> 32).unwrap() % BROKERS;
-        // In the old protocol, a late request can end the next transaction (KIP-890). So its brokers have no faults.
-        let kind = self.random.below(if self.is_old { 7 } else { 10 });
+        let kind = self.random.below(10);
         match (kind, self.processes.last_mut()) {
             (0, _) => drop(self.processes.pop()),
             (1, Some(process)) => process.copier.abort(),
