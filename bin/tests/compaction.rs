@@ -3,15 +3,26 @@
 use crate::broker::{Broker, folder, free_port};
 use crate::client::Client;
 use crate::full_disks::{MIB, free_bytes, mount, with_own_mounts};
-use crate::tls::eventually;
+use crate::tls::within;
 use ottla_core::protocol::messages::produce::{ProduceRequest, request};
 use ottla_core::protocol::messages::{alter_partition_reassignments as moves, list_partition_reassignments};
 use ottla_core::record::{BatchBuilder, BatchHeader};
 use std::fs;
 use std::path::PathBuf;
+use std::time::Duration;
 
 const QUICK: &str =
     "log.cleaner.backoff.ms=100\nlog.retention.ms=-1\nlog.segment.bytes=1048576\nlog.cleaner.min.cleanable.ratio=0";
+/// A compaction computes with a low priority, so a busy machine slows it down more than the rest of the broker.
+const PATIENCE: Duration = Duration::from_secs(240);
+/// The tightest volume leaves producers 250 kB. So many small records take less than a third of that.
+const WRITES_MAX: usize = 1_000;
+/// With 50 writes a second, the broker would take 256 KiB at once for zeros behind them.
+const WRITE_PAUSE: Duration = Duration::from_millis(25);
+
+fn eventually(what: impl Fn() -> String, holds: impl FnMut() -> bool) {
+    within(PATIENCE, what, holds);
+}
 
 fn run(broker: &Broker, words: &str) -> String {
     broker.print(&words.split(' ').collect::<Vec<_>>())
@@ -82,10 +93,16 @@ fn almost_full() -> (Broker, Client) {
     (broker, client)
 }
 
-/// Writes to the topic `other` until the condition holds.
+/// Writes to the topic `other` until the condition holds. The records don't fill the volume, however long that takes.
 fn write_until(broker: &Broker, client: &mut Client, holds: impl Fn() -> bool) {
+    let mut writes = 0..WRITES_MAX;
     let write_and_look = || {
-        (0..5).for_each(|_| assert_eq!(put(client, "other", 0, Some(b"v")), 0, "{}", broker.log()));
+        for _ in 0..5 {
+            std::thread::sleep(WRITE_PAUSE);
+            if writes.next().is_some() {
+                assert_eq!(put(client, "other", 0, Some(b"v")), 0, "{}", broker.log());
+            }
+        }
         holds()
     };
     eventually(|| broker.log(), write_and_look);

@@ -14,10 +14,15 @@ use std::io::{Read, Write};
 use std::time::{Duration, Instant};
 
 /// Waits until something holds.
-pub fn eventually(what: impl Fn() -> String, mut holds: impl FnMut() -> bool) {
+pub fn eventually(what: impl Fn() -> String, holds: impl FnMut() -> bool) {
+    within(PATIENCE, what, holds);
+}
+
+/// The same, for at most this time.
+pub fn within(patience: Duration, what: impl Fn() -> String, mut holds: impl FnMut() -> bool) {
     let start = Instant::now();
     while !holds() {
-        assert!(start.elapsed() < PATIENCE, "{}", what());
+        assert!(start.elapsed() < patience, "{}", what());
         std::thread::sleep(Duration::from_millis(20));
     }
 }
