@@ -1,17 +1,25 @@
 //! Tests that the command line tools write in transactions, and that consumers see all records of a transaction or none.
 
 use crate::broker::Broker;
+use crate::tls::eventually;
 use std::io::Write;
 use std::process::Stdio;
 
-/// All records that a consumer with this isolation level gets.
-fn consumed(broker: &Broker, isolation: &str) -> String {
-    broker.print(&["consume", "orders", "--isolation", isolation, "--timeout-ms", "1000"])
+/// A consumer with this isolation level gets these records and no others.
+#[track_caller]
+fn expect(broker: &Broker, isolation: &str, expected: &str) {
+    assert_eq!(consumed(broker, isolation, expected.lines().count()), expected);
 }
 
-/// Waits for so many committed records. The broker confirms a commit before it has written the markers.
-fn await_committed(broker: &Broker, count: &str) {
-    broker.print(&["consume", "orders", "--isolation", "read_committed", "--max-messages", count, "--timeout-ms", "60000"]);
+/// All records that such a consumer gets, once it gets so many. The broker confirms a commit before it has written the markers.
+fn consumed(broker: &Broker, isolation: &str, count: usize) -> String {
+    let mut read = String::new();
+    let has_enough = || {
+        read = broker.print(&["consume", "orders", "--isolation", isolation, "--timeout-ms", "1000"]);
+        read.lines().count() >= count
+    };
+    eventually(|| format!("a consumer gets fewer than {count} records"), has_enough);
+    read
 }
 
 #[test]
@@ -23,11 +31,10 @@ fn consumers_see_all_lines_of_an_import_or_none() {
     let too_large = "x".repeat(2 << 20);
     write!(child.stdin.take().expect("piped"), "a\nb\n{too_large}\n").expect("the tool reads its input");
     assert!(!child.wait_with_output().expect("the tool ends").status.success());
-    assert_eq!(consumed(&broker, "read_uncommitted"), "a\nb\n");
-    assert_eq!(consumed(&broker, "read_committed"), "");
+    expect(&broker, "read_uncommitted", "a\nb\n");
+    expect(&broker, "read_committed", "");
     broker.feed(&[&import[..], &["--transaction-records", "2"]].concat(), "c\nd\ne\n");
-    await_committed(&broker, "3");
-    assert_eq!(consumed(&broker, "read_committed"), "c\nd\ne\n");
+    expect(&broker, "read_committed", "c\nd\ne\n");
 }
 
 #[test]
@@ -41,7 +48,5 @@ fn the_performance_test_writes_in_transactions() {
     // A slow machine also prints the rates so far.
     let total = printed.lines().last().unwrap_or_default();
     assert!(total.starts_with("500 records sent, "), "{printed}{}", String::from_utf8_lossy(&output.stderr));
-    await_committed(&broker, "500");
-    let read = broker.print(&["consume", "orders", "--isolation", "read_committed", "--timeout-ms", "1000"]);
-    assert_eq!(read.lines().count(), 500);
+    assert_eq!(consumed(&broker, "read_committed", 500).lines().count(), 500);
 }

@@ -78,7 +78,7 @@ fn the_controllers_log_is_as_short_as_its_state() {
     let topics = begin.elapsed() - settings;
     // Folders of deleted topics go one after the other, and a start has to look at those that are left.
     while std::fs::read_dir(broker.folder.join("data")).expect("it is there").count() > 10 {
-        assert!(begin.elapsed() < Duration::from_secs(120), "the folders of deleted topics stay");
+        assert!(begin.elapsed() - settings - topics < Duration::from_secs(120), "the folders of deleted topics stay");
         std::thread::sleep(Duration::from_millis(10));
     }
     let folders = begin.elapsed() - settings - topics;

@@ -8,10 +8,14 @@ use std::net::TcpListener;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
+/// Milliseconds for a port that answers, also on a busy machine, and for one that never does.
+const PATIENT: &str = "30000";
+const HASTY: &str = "2000";
+
 /// Exit code and what it found.
-fn examine(address: &str) -> (Option<i32>, Value) {
+fn examine(address: &str, patience_ms: &str) -> (Option<i32>, Value) {
     let output = ottla()
-        .args(["doctor", "connect", address, "--patience-ms", "2000", "--output", "json"])
+        .args(["doctor", "connect", address, "--patience-ms", patience_ms, "--output", "json"])
         .stdin(Stdio::null())
         .output()
         .expect("the program was built for this test");
@@ -24,7 +28,12 @@ fn examine(address: &str) -> (Option<i32>, Value) {
 /// The only trouble, which is found with exit code 1: what is wrong, what to do.
 #[track_caller]
 fn trouble(address: &str) -> (String, String) {
-    let (code, json) = examine(address);
+    trouble_within(address, PATIENT)
+}
+
+#[track_caller]
+fn trouble_within(address: &str, patience_ms: &str) -> (String, String) {
+    let (code, json) = examine(address, patience_ms);
     let troubles = json["troubles"].as_array().unwrap_or_else(|| panic!("no troubles in {json}"));
     assert!(code == Some(1) && troubles.len() == 1, "{code:?} {json}");
     let text = |name: &str| troubles[0][name].as_str().expect("a sentence").to_string();
@@ -53,7 +62,7 @@ fn advertising(name: &str, advertised: &str) -> Broker {
 #[test]
 fn a_healthy_cluster_is_found_healthy() {
     let broker = Broker::start("doctor-well");
-    let (code, json) = examine(&broker.address);
+    let (code, json) = examine(&broker.address, PATIENT);
     assert_eq!(code, Some(0), "{json}");
     assert_eq!((json["cluster"][0]["brokers"].as_i64(), json["cluster"][0]["controller"].as_i64()), (Some(1), Some(1)));
     let seen = &json["brokers"][0];
@@ -106,8 +115,8 @@ fn the_doctor_detects_two_brokers_with_one_address() {
     let address = format!("127.0.0.1:{}", clients[0]);
     let began = Instant::now();
     let (code, json) = loop {
-        let (code, json) = examine(&address);
-        if json["brokers"].as_array().is_some_and(|brokers| brokers.len() == 2) || began.elapsed() > Duration::from_secs(30) {
+        let (code, json) = examine(&address, PATIENT);
+        if json["brokers"].as_array().is_some_and(|brokers| brokers.len() == 2) || began.elapsed() > Duration::from_secs(120) {
             break (code, json);
         }
         std::thread::sleep(Duration::from_millis(50));
@@ -132,10 +141,10 @@ fn the_doctor_names_other_protocols() {
         (port_that_says(&[0x15, 3, 3, 0, 2, 2, 40]), "speaks TLS", "Set security.protocol=SSL"),
         (port_that_says(b"SSH-2.0-OpenSSH_9.6\r\n"), "it answers \"SSH-2.0-OpenSSH_9.6\"", "listeners"),
         (port_that_says(b""), "closed the connection after an ApiVersions request", "controller.listener.names"),
-        (hangs, "accepts the connection and sends nothing", "hangs"),
+        (hangs.clone(), "accepts the connection and sends nothing", "hangs"),
         (format!("127.0.0.1:{}", free_port()), "Nothing listens at", "Start the broker"),
     ] {
-        let (wrong, remedy) = trouble(&address);
+        let (wrong, remedy) = trouble_within(&address, if address == hangs { HASTY } else { PATIENT });
         assert!(wrong.contains(what) && remedy.contains(setting), "{address}: {wrong} {remedy}");
     }
     drop(broker);

@@ -125,7 +125,7 @@ fn a_group_continues_at_its_committed_offsets_and_a_reset_moves_them() {
     let first = read(&["--max-messages", "7"]);
     let lag: i64 = column(&describe(&broker), "partitions", "lag").iter().sum();
     assert_eq!((first.len(), lag), (7, 13));
-    let rest = read(&["--timeout-ms", "500"]);
+    let rest = read(&["--max-messages", "13", "--timeout-ms", "60000"]);
     assert_eq!((rest.len(), first.is_disjoint(&rest)), (13, true));
     assert_eq!(read(&["--timeout-ms", "300"]).len(), 0);
 
@@ -137,7 +137,9 @@ fn a_group_continues_at_its_committed_offsets_and_a_reset_moves_them() {
     assert_eq!(column(&describe(&broker), "partitions", "committed"), [0, 0, 0, 0]);
     assert_eq!(read(&["--max-messages", "20"]), (0..20).collect());
     broker.print(&["group", "reset", "billing", "--topic", "orders:0", "--shift-by", "-2", "--execute"]);
-    assert_eq!(read(&["--timeout-ms", "500"]).len(), 2);
+    assert_eq!(column(&describe(&broker), "partitions", "lag"), [2, 0, 0, 0]);
+    assert_eq!(read(&["--max-messages", "2", "--timeout-ms", "60000"]).len(), 2);
+    assert_eq!(read(&["--timeout-ms", "300"]).len(), 0);
 }
 
 #[test]

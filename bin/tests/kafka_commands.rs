@@ -30,9 +30,11 @@ const DIFFERENT: &[(&str, &str)] = &[
     ("log-dirs-empty", "the segment of an empty partition has one entry of raft in it"),
 ];
 
+/// Commands that wait until their time is over. Others name `quick.properties` too, but need an answer, or even an fsync.
+const TIMING_OUT: [&str; 3] = ["no-broker", "producers-unknown", "delete-records-unknown"];
+
 /// The files that the commands name.
-const FILES: [(&str, &str); 7] = [
-    ("quick.properties", "default.api.timeout.ms=300"),
+const FILES: [(&str, &str); 6] = [
     ("records.json", r#"{"partitions":[{"topic":"kv","partition":0,"offset":1}]}"#),
     ("records-all.json", r#"{"partitions":[{"topic":"kv","partition":1,"offset":-1}]}"#),
     ("records-beyond.json", r#"{"partitions":[{"topic":"kv","partition":0,"offset":1000}]}"#),
@@ -62,6 +64,10 @@ fn kafkas_commands_print_what_kafkas_tools_print() {
     let run = |recorded: &Recorded| {
         let (_, tool) = TOOLS.iter().find(|(class, _)| *class == recorded.class)?;
         let address = if recorded.name == "no-broker" { format!("127.0.0.1:{}", free_port()) } else { broker.address.clone() };
+        if recorded.words.iter().any(|word| word == "quick.properties") {
+            let text = if TIMING_OUT.contains(&recorded.name.as_str()) { "default.api.timeout.ms=300" } else { "" };
+            std::fs::write(broker.folder.join("quick.properties"), text).expect("the temporary folder is writable");
+        }
         Some((tool, recorded.run(tool, &address, &broker.folder, &masks)))
     };
     let all = recorded("single.txt");

@@ -56,7 +56,7 @@ fn kafkas_group_commands_print_what_kafkas_tools_print() {
                 member = Some(join(&broker, group, protocol));
                 // The member joins, reads and commits.
                 let start = Instant::now();
-                while !is_same && start.elapsed() < Duration::from_secs(20) {
+                while !is_same && start.elapsed() < Duration::from_secs(120) {
                     std::thread::sleep(Duration::from_millis(100));
                     (is_same, printed) = run(recorded);
                 }

@@ -83,7 +83,7 @@ fn kafkas_quick_start_works_by_links() {
     assert!(home.print("bin/kafka-server-stop.sh", &[]).starts_with("Stopping process "));
     let start = Instant::now();
     while home.run("bin/kafka-server-stop.sh", &[]).status.code() != Some(1) {
-        assert!(start.elapsed() < Duration::from_secs(20), "the broker did not stop");
-        std::thread::sleep(Duration::from_millis(20));
+        assert!(start.elapsed() < Duration::from_secs(60), "the broker did not stop");
+        std::thread::sleep(Duration::from_millis(100));
     }
 }

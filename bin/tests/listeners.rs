@@ -2,6 +2,7 @@
 
 use crate::broker::{self, Broker, free_port, ottla};
 use crate::client::Client;
+use crate::tls::eventually;
 use ottla_core::protocol::messages::describe_cluster::DescribeClusterRequest;
 use std::process::{Command, Stdio};
 
@@ -53,11 +54,12 @@ fn the_usual_compose_environment_starts_a_broker_for_inside_and_outside() {
     }
     // Clients of the inner listener get an address that resolves in containers only.
     let lost = format!("127.0.0.1:{inside}");
-    let lost = Command::new(broker::OTTLA)
-        .args(["consume", "t", "--max-messages", "1", "--patience-ms", "500", "--bootstrap", &lost])
-        .output()
-        .expect("the program was built for this test");
-    assert!(String::from_utf8_lossy(&lost.stderr).contains("broker:19092"), "{lost:?}");
+    let consume = || {
+        let words = ["consume", "t", "--max-messages", "1", "--patience-ms", "500", "--bootstrap", &lost];
+        Command::new(broker::OTTLA).args(words).output().expect("the program was built for this test")
+    };
+    // On a busy machine, the tool's patience may end before it has got the address.
+    eventually(|| format!("{:?}", consume()), || String::from_utf8_lossy(&consume().stderr).contains("broker:19092"));
 }
 
 #[test]

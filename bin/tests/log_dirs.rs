@@ -2,10 +2,11 @@
 
 use crate::broker::{Broker, ottla};
 use crate::client::Client;
+use crate::tls::eventually;
 use ottla_core::protocol::messages::alter_replica_log_dirs::{AlterReplicaLogDirsRequest, request};
 use ottla_core::protocol::messages::describe_log_dirs::{DescribeLogDirsRequest, response::Topics};
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 #[test]
 fn describe_log_dirs_reports_the_volume() {
@@ -24,11 +25,8 @@ fn folders(broker: &Broker) -> Vec<(i16, String)> {
 }
 
 fn wait_for(broker: &Broker, expected: [(i16, &str); 2]) {
-    let (start, expected) = (Instant::now(), expected.map(|(error, topics)| (error, topics.to_owned())));
-    while folders(broker) != expected {
-        assert!(start.elapsed() < Duration::from_secs(20), "{:?}\n{}", folders(broker), broker.log());
-        std::thread::sleep(Duration::from_millis(20));
-    }
+    let expected = expected.map(|(error, topics)| (error, topics.to_owned()));
+    eventually(|| format!("{:?}\n{}", folders(broker), broker.log()), || folders(broker) == expected);
 }
 
 fn move_to(broker: &Broker, topic: &str, path: &Path) -> i16 {
@@ -54,10 +52,13 @@ fn a_replica_moves_to_a_second_folder_which_fails_returns_and_is_given_up() {
     broker.feed(&["produce", "--topic", "moved"], "two\n");
 
     std::fs::rename(&second, &away).expect("writable");
-    // The record begins a new segment, which the broker can't create.
-    assert!(
-        broker.tool(&["bench", "outage", "--topic", "moved", "--seconds", "1", "--patience-ms", "300"]).status.code() == Some(1)
-    );
+    // The record begins a new segment, which the broker can't create. On a busy machine, the tool may give up before it sends it.
+    let has_failed = || {
+        let written = broker.tool(&["bench", "outage", "--topic", "moved", "--seconds", "1", "--patience-ms", "300"]);
+        assert_eq!(written.status.code(), Some(1), "{written:?}");
+        folders(&broker)[1].0 == OFFLINE.0
+    };
+    eventually(|| broker.log(), has_failed);
     wait_for(&broker, [(0, "kept"), OFFLINE]);
     broker.feed(&["produce", "--topic", "kept"], "two\n");
     assert_eq!(move_to(&broker, "kept", &second), OFFLINE.0);

@@ -137,11 +137,8 @@ fn a_disk_that_fails_ends_the_broker_with_one_sentence() {
     lines.until("registered with the controller");
     std::fs::remove_dir_all(folder("disk").join("data")).expect("it is there");
     // Whether it is answered before the folder of the new log can't be made does not matter here.
-    let _ = ottla()
-        .args(["topic", "create", "orders", "--partitions", "1", "--patience-ms", "2000", "--bootstrap"])
-        .arg(format!("127.0.0.1:{port}"))
-        .output()
-        .expect("the program was built for this test");
+    let create = ["topic", "create", "orders", "--partitions", "1", "--bootstrap", &format!("127.0.0.1:{port}")];
+    let _tool = Process::start(ottla().args(create).stdout(Stdio::null()).stderr(Stdio::null()));
     let last = lines.until("Broker 7 stops: the disk failed: ").pop().expect("it was found");
     assert_eq!(last["level"].as_str(), Some("error"));
     assert_eq!(end(child).0, Some(1));

@@ -1,10 +1,11 @@
 //! Tests that a graceful stop waits for the fsync of records with acks=1, and until the other brokers know of it.
 
 use crate::broker::{Broker, free_port};
+use crate::tls::logs;
 use std::io::Read;
 use std::net::TcpStream;
 use std::process::Stdio;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// A broker that has handed over its leaderships, while its disk hangs with acknowledged records.
 fn stopping_with_a_hung_disk(name: &str) -> Broker {
@@ -20,11 +21,7 @@ fn stopping_with_a_hung_disk(name: &str) -> Broker {
     let connect = || TcpStream::connect(&broker.address).expect("it listens");
     let earlier = connect();
     broker.signal("TERM");
-    let since = Instant::now();
-    while !broker.log().contains("for its last fsyncs") {
-        assert!(since.elapsed() < Duration::from_secs(20), "{}", broker.log());
-        std::thread::sleep(Duration::from_millis(10));
-    }
+    logs(&broker, "for its last fsyncs");
     for mut client in [earlier, connect()] {
         client.set_read_timeout(Some(Duration::from_secs(5))).expect("it is open");
         assert_eq!(client.read(&mut [0]).ok(), Some(0), "the broker disconnects its clients");

@@ -26,7 +26,7 @@ fn lines_come_out_as_they_went_in() {
 
     let input: String = (0..1000).map(|number| format!("line {number}\n")).collect();
     broker.feed(&["produce", "orders", "--batch", "70"], &input);
-    let output = broker.print(&["consume", "orders", "--max-messages", "1000", "--timeout-ms", "5000"]);
+    let output = broker.print(&["consume", "orders", "--max-messages", "1000", "--timeout-ms", "60000"]);
     let mut lines: Vec<&str> = output.lines().collect();
     let mut expected: Vec<&str> = input.lines().collect();
     lines.sort_unstable();
@@ -207,7 +207,7 @@ fn dev_keeps_the_environment_from_its_brokers() {
         .spawn()
         .expect("the program was built for this test");
     let address = format!("127.0.0.1:{port}");
-    let status = ["cluster", "status", "--patience-ms", "20000", "--bootstrap", &address];
+    let status = ["cluster", "status", "--patience-ms", "120000", "--bootstrap", &address];
     let (code, out, err) = run(ottla().args(status));
     let first = std::io::BufRead::lines(std::io::BufReader::new(dev.stdout.take().expect("piped"))).next();
     let first = first.and_then(Result::ok).unwrap_or_default();
