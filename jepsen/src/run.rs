@@ -119,8 +119,8 @@ impl Run {
         };
         let failed = self.first_failure(lab, plans, &mut figures)?;
         println!("\n{figures}");
-        if !figures.untried().is_empty() {
-            println!("not everything was tried: these faults never bit: {}", figures.untried().join(", "));
+        for kind in figures.untried() {
+            println!("not everything was tried: this fault never bit: {kind}");
         }
         // A written plan may have clients that can't succeed, such as a consumer without a producer.
         if let Some(reason) = figures.emptiness().filter(|_| failed.is_none() && self.plan.is_none()) {
