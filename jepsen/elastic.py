@@ -7,18 +7,22 @@ while. No error may reach them, no message may be lost or written twice, and the
     elastic.py [--pause 1] [--rate 600] [--partitions 12] [--previous BINARY]
 
 With --previous, the cluster begins with that earlier release. It is first upgraded broker by broker, downgraded, upgraded again, and
-finalized. Needs confluent-kafka.
+finalized. Then the earlier release must refuse the data if this build has a higher level, and else go on with it. Needs confluent-kafka.
 """
 import argparse
 import os
 import subprocess
 import time
+from contextlib import closing
 
 from fire import Client, Producers, all_in_sync, consume, create, judge, read_lines, retry, verify
 from groups import SETTINGS, Group, report
 from groups_history import check_group
 from brokers import Cluster, LaneFailed, binary, main, say  # fire.py knows where it is
 from confluent_kafka.admin import AdminClient
+from secured import dial
+
+JOURNAL_LEVEL = 4
 
 
 def operate(cluster, words, refusal=None):
@@ -48,24 +52,39 @@ def expect_journals(cluster: Cluster, count: int) -> None:
         raise LaneFailed("%d brokers have a journal, instead of %d" % (found, count))
 
 
+def level_max(broker) -> int:
+    """The highest level of `ottla.version` that the broker's program has."""
+    with closing(dial(broker.port)) as connection:
+        answer = connection.call("ApiVersions", 4, {"ClientSoftwareName": "elastic", "ClientSoftwareVersion": "1"})
+    return next(feature["MaxVersion"] for feature in answer["SupportedFeatures"] if feature["Name"] == "ottla.version")
+
+
 def upgrade(args, cluster):
+    first = cluster.brokers[0]
+    earlier = level_max(first)
+    had_journals = earlier >= JOURNAL_LEVEL
     for program in (binary(), args.previous, binary()):
         for broker in cluster.brokers:
-            if broker is cluster.brokers[-1] and program == binary():
+            if broker is cluster.brokers[-1] and program == binary() and level_max(first) > earlier:
                 operate(cluster, "finalize", "error: ")
             restart(cluster, broker, program)
             time.sleep(args.pause)
         say("all brokers run %s" % program)
-        expect_journals(cluster, 0)
+        expect_journals(cluster, len(cluster.brokers) if had_journals else 0)
     retry("finalize", lambda: operate(cluster, "finalize"))
     retry("the journals", lambda: expect_journals(cluster, len(cluster.brokers)))
     time.sleep(1)
-    first = cluster.brokers[0]
+    is_higher = level_max(first) > earlier
     first.kill()  # The earlier release meets a journal.
-    refused = subprocess.run([args.previous, "serve", "--config", first.config], capture_output=True, text=True, timeout=20)
-    if refused.returncode == 0 or "format version" not in refused.stderr:
-        raise LaneFailed("the earlier release must refuse a folder with a journal before it reads any log:\n%s" % refused.stderr)
-    say("the earlier release says: %s" % refused.stderr.strip().rpartition("\n")[2])
+    if is_higher:
+        refused = subprocess.run([args.previous, "serve", "--config", first.config], capture_output=True, text=True, timeout=20)
+        reasons = ("format version", "finalized level") if had_journals else ("format version",)
+        if refused.returncode == 0 or not any(reason in refused.stderr for reason in reasons):
+            raise LaneFailed("the earlier release must refuse a folder of a higher level before it reads any log:\n%s" % refused.stderr)
+        say("the earlier release says: %s" % refused.stderr.strip().rpartition("\n")[2])
+    else:
+        restart(cluster, first, args.previous)
+        say("the earlier release has level %d too, and goes on with the journal of this build" % earlier)
     restart(cluster, first, binary())
 
 
