@@ -196,6 +196,8 @@ fn impossible_frames_end_their_own_connection() {
 #[test]
 fn the_broker_disconnects_dripping_and_silent_clients_but_no_waiting_ones() {
     let broker = with_topic("drip", "connections.max.idle.ms=1500\n");
+    // Before the partition has its leader, a fetch would not wait.
+    serves(&broker);
     let mut waiter = Client::connect(&broker);
     let patient = FetchRequest { min_bytes: i32::MAX, ..fetch_request(4_000) };
     waiter.write(&framed(&patient, 12, 7));

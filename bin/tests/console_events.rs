@@ -18,6 +18,17 @@ fn texts(http: &Http, query: &str) -> Vec<String> {
     answer["items"].as_array().into_iter().flatten().filter_map(|item| Some(item["text"].as_str()?.to_owned())).collect()
 }
 
+/// Waits until this preferred replica leads a partition of the topic. On a busy machine, another one may win the first election.
+fn let_lead(broker: &Broker, http: &Http, topic: &str, leader: i64) {
+    until(http, &format!("/api/topics/{topic}/partitions"), |answer| {
+        let leads = answer["items"].as_array().into_iter().flatten().any(|partition| partition["leader"] == leader);
+        if !leads {
+            broker.tool(&["kafka-leader-election", "--election-type", "preferred", "--all-topic-partitions"]);
+        }
+        leads
+    });
+}
+
 #[test]
 fn changes_name_their_author_and_the_old_value_without_an_authorizer() {
     let (broker, http) = Broker::with_console("events-changes", "offsets.topic.num.partitions=1");
@@ -84,6 +95,7 @@ fn the_survivors_report_a_killed_broker_and_each_election_once() {
     let ([first, mut second, third], http) = three("events-kill", "replica.lag.time.max.ms=2000");
     http.post("/api/topics", &json!({ "name": "orders", "partitions": 3, "replication_factor": 3 })).ok();
     (0..3).for_each(|partition| produce(&first, "orders", partition, 1));
+    let_lead(&first, &http, "orders", 3);
     let (_, stream) = http.with("Accept", "text/event-stream").open("GET", "/api/events?kind=broker_gone", b"");
     third.signal("KILL");
     let mut sent = stream.lines().map_while(Result::ok).filter_map(|line| line.strip_prefix("data: ")?.parse::<Value>().ok());
@@ -115,6 +127,7 @@ fn a_move_and_a_graceful_stop_are_on_the_timeline() {
     let ([first, mut second, _third], http) = three("events-move", "");
     first.print(&["kafka-topics", "--create", "--topic", "wide", "--replica-assignment", "2:1:3"]);
     produce(&first, "wide", 0, 5);
+    let_lead(&first, &http, "wide", 2);
     second.signal("TERM");
     until(&http, "/api/events", |answer| answer["silent"][0]["broker"] == 2);
     second.restart();
@@ -129,6 +142,7 @@ fn a_move_and_a_graceful_stop_are_on_the_timeline() {
     let (old, new) = (leader % 3 + 1, (leader + 1) % 3 + 1);
     first.print(&["kafka-topics", "--create", "--topic", "orders", "--replica-assignment", &format!("{leader}:{old}")]);
     produce(&first, "orders", 0, 5);
+    let_lead(&first, &http, "orders", leader);
     first.print(&["cluster", "drain", &old.to_string()]);
     let steps = ["replica_added", "replica_caught_up", "replica_removed"];
     let answer = until(&http, "/api/events?topic=orders", |answer| steps.iter().all(|kind| !of(answer, kind).is_empty()));

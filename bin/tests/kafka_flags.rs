@@ -20,7 +20,7 @@ fn topics_are_created_written_and_read_as_with_kafkas_tools() {
     let at = broker.address.as_str();
     print(&["topic", "create", "--bootstrap-server", at, "--topic", "t", "--partitions", "3", "--replication-factor", "1"]);
     // The broker's helper adds `--bootstrap`, our own spelling of the same option.
-    broker.feed(&["produce", "--topic", "t"], "a\nb\nc\nd\n");
+    broker.feed(&["produce", "--topic", "t", "--partition", "0"], "a\nb\nc\nd\n");
     let read = ["consume", "--bootstrap-server", at, "--topic", "t", "--from-beginning", "--max-messages", "3"];
     assert_eq!(print(&read), "a\nb\nc\n");
     let from_offset =

@@ -1,7 +1,10 @@
 //! Tests the metrics and health pages of a broker process over HTTP, as Prometheus or a container probe requests them.
 
 use crate::broker::{Broker, folder, free_port, ottla};
-use crate::tls::logs;
+use crate::client::{Client, PATIENCE};
+use crate::tls::{eventually, logs};
+use ottla_core::protocol::messages::produce::{ProduceRequest, request};
+use ottla_core::record::BatchBuilder;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::time::{Duration, Instant};
@@ -9,7 +12,7 @@ use std::time::{Duration, Instant};
 /// Status and body of a page.
 pub fn get(address: &str, path: &str) -> (u16, String) {
     let mut socket = TcpStream::connect(address).expect("it listens");
-    socket.set_read_timeout(Some(Duration::from_secs(10))).expect("a socket");
+    socket.set_read_timeout(Some(PATIENCE)).expect("a socket");
     write!(socket, "GET {path} HTTP/1.1\r\nHost: test\r\nConnection: close\r\n\r\n").expect("it reads");
     let mut answer = String::new();
     socket.read_to_string(&mut answer).expect("it answers");
@@ -31,21 +34,33 @@ fn the_metrics_count_what_clients_did() {
     assert!(broker.log().contains(&format!("metrics http://{at}/metrics")), "{}", broker.log());
     broker.print(&["topic", "create", "orders", "--partitions", "2"]);
     broker.print(&["topic", "create", "empty", "--partitions", "1"]);
-    broker.feed(&["produce", "orders", "--partition", "1"], "one\ntwo\nthree\n");
-    assert_eq!(broker.print(&["consume", "orders", "--partition", "1", "--max-messages", "3"]), "one\ntwo\nthree\n");
-    let deadline = Instant::now() + Duration::from_secs(10);
-    while value(&get(&at, "/metrics").1, "kafka_server_socket_server_metrics_connection_count") > 0.0 {
-        assert!(Instant::now() < deadline, "the connections of the tools stay open");
+    broker.wait_for_leaders();
+    // Exactly one request. On a busy machine, `ottla produce` may split the lines.
+    let mut batch = BatchBuilder::new();
+    for value in ["one", "two", "three"] {
+        batch.push(ottla_system::datetime::now_ms(), None, Some(value.as_bytes()));
     }
+    let partition_data = vec![request::PartitionData { index: 1, records: Some(batch.build().freeze().into()) }];
+    let topic_data = vec![request::TopicData { name: "orders".into(), partition_data, ..Default::default() }];
+    let produce = ProduceRequest { acks: -1, timeout_ms: 30_000, topic_data, ..Default::default() };
+    assert_eq!(Client::connect(&broker).ask(&produce, 9).responses[0].partition_responses[0].error_code, 0);
+    assert_eq!(broker.print(&["consume", "orders", "--partition", "1", "--max-messages", "3"]), "one\ntwo\nthree\n");
+    let has_none = || value(&get(&at, "/metrics").1, "kafka_server_socket_server_metrics_connection_count") < 1.0;
+    eventually(|| "the connections of the tools stay open".into(), has_none);
+    let refused = |page: &str| value(page, "ottla_connections_refused_total{limit=\"max.connections.per.ip\"}");
+    // A tool may have come before the broker had seen the last one leave.
+    let before = refused(&get(&at, "/metrics").1);
     // The limit is four; who comes fifth is closed.
     let greedy: Vec<TcpStream> = (0..6).map(|_| TcpStream::connect(&broker.address).expect("it listens")).collect();
+    let deadline = Instant::now() + PATIENCE;
     let page = loop {
         let (status, page) = get(&at, "/metrics");
         assert_eq!(status, 200, "{page}");
-        if value(&page, "ottla_connections_refused_total{limit=\"max.connections.per.ip\"}") >= 2.0 {
+        if refused(&page) >= before + 2.0 {
             break page;
         }
         assert!(Instant::now() < deadline, "{page}");
+        std::thread::sleep(Duration::from_millis(20));
     };
     drop(greedy);
     for (series, expected) in [
@@ -96,7 +111,7 @@ fn a_broker_without_a_controller_is_live_and_not_ready() {
         .env("KAFKA_CONTROLLER_QUORUM_VOTERS", format!("1@127.0.0.1:{peers},2@127.0.0.1:1,3@127.0.0.1:2"))
         .spawn()
         .expect("the program was built for this test");
-    let deadline = Instant::now() + Duration::from_secs(20);
+    let deadline = Instant::now() + PATIENCE;
     while (TcpStream::connect(&at).is_err() || get(&at, "/health/live").0 != 200) && Instant::now() < deadline {
         std::thread::sleep(Duration::from_millis(20));
     }

@@ -10,6 +10,8 @@ fn records_codecs_and_metrics_cross_the_threads() {
     let at = format!("127.0.0.1:{}", free_port());
     let broker = Broker::start_set("threads", &format!("num.network.threads=3\nottla.metrics.listener={at}\n"));
     broker.print(&["topic", "create", "t", "--partitions", "1", "--config", "compression.type=zstd"]);
+    // A retry would count as a request.
+    broker.wait_for_leaders();
     let record = "x".repeat(100_000) + "\n";
     (0..6).for_each(|_| _ = broker.feed(&["produce", "t"], &record));
     assert!(broker.print(&["consume", "t", "--max-messages", "6"]) == record.repeat(6));

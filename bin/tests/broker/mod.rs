@@ -143,6 +143,12 @@ impl Broker {
         }
     }
 
+    /// Waits until all partitions serve. The broker confirms a new topic before its replicas have fsynced their first election.
+    pub fn wait_for_leaders(&self) {
+        self.print(&["cluster", "wait", "--patience-ms", "120000"]);
+        self.print(&["kafka-get-offsets"]);
+    }
+
     /// Sends a signal, such as STOP.
     pub fn signal(&self, name: &str) {
         let status = Command::new("kill").arg(format!("-{name}")).arg(self.process.id().to_string()).status();

@@ -32,7 +32,7 @@ impl Spread {
     fn on(broker: Broker, partitions: i32) -> Spread {
         broker.print(&["topic", "create", TOPIC, "--partitions", &partitions.to_string()]);
         let spread = Spread { data: broker.folder.join("data"), broker, partitions, records: 0, padding: 0 };
-        spread.wait_for_leaders();
+        spread.broker.wait_for_leaders();
         spread
     }
 
@@ -43,11 +43,6 @@ impl Spread {
         let both = format!("{},{}", first.display(), second.display());
         broker.restart_after(|start| _ = start.env("KAFKA_LOG_DIRS", both).env("KAFKA_CORDONED_LOG_DIRS", first));
         Spread { data: second, ..Spread::on(broker, 8) }
-    }
-
-    fn wait_for_leaders(&self) {
-        self.broker.print(&["cluster", "wait", "--patience-ms", "120000"]);
-        self.broker.print(&["kafka-get-offsets", "--topic", TOPIC]);
     }
 
     /// The next record for each partition.
@@ -115,7 +110,7 @@ impl Spread {
     /// A consumer must get each acknowledged record at its offset.
     #[track_caller]
     fn expect_records(&self) {
-        self.wait_for_leaders();
+        self.broker.wait_for_leaders();
         let ends = self.broker.print(&["kafka-get-offsets", "--topic", TOPIC]);
         let ends: Vec<usize> = ends.lines().map(|line| line.rsplit(':').next().unwrap().parse().unwrap()).collect();
         assert!(i32::try_from(ends.len()) == Ok(self.partitions) && ends.iter().all(|end| *end >= self.records), "{ends:?}");
