@@ -54,7 +54,7 @@ const ASKED: &[(&str, &str)] = &[
     ("damage give-up", "walk --partition 0 --bootstrap BROKER"),
     ("doctor connect", "BROKER"),
     // With a rate, because `log dump` prints all records.
-    ("bench produce", "--rate 20 --seconds 1 --warm-up 0 --bootstrap BROKER"),
+    ("bench produce", "--rate 20 --sleep --seconds 1 --warm-up 0 --bootstrap BROKER"),
     ("bench consume", "--seconds 1 --warm-up 0 --topic bench --bootstrap BROKER"),
     ("bench end-to-end", "--seconds 1 --warm-up 0 --bootstrap BROKER"),
     ("bench outage", "--seconds 1 --bootstrap BROKER"),
@@ -193,7 +193,8 @@ fn the_null_server_prints_address_and_mode_and_a_measurement_names_its_fsync() {
         let row = &ready["ready"][0];
         assert_eq!((row["mode"].as_str(), row["fsync"].as_str()), (Some(mode), Some(fsync)), "{line}");
         let address = row["address"].as_str().expect("where it is").to_string();
-        let bench = ["bench", "produce", "--seconds", "1", "--warm-up", "0", "--bootstrap", &address, "--output", "json"];
+        // A whole second at full speed would make the fsyncs of other tests wait.
+        let bench = ["bench", "produce", "--requests", "20", "--warm-up", "0", "--bootstrap", &address, "--output", "json"];
         let output = run(&bench);
         let _ = (server.kill(), server.wait());
         let figures: Value = serde_json::from_slice(&output.stdout).expect("figures");

@@ -156,7 +156,7 @@ impl Place {
         }
         if text.contains("ottla bench produce") && !text.contains("--rate") {
             // Later examples print all records.
-            text = text.replace("--seconds 5", "--rate 20 --seconds 5");
+            text = text.replace("--seconds 5", "--rate 20 --sleep --seconds 5");
         }
         text = text.replace("--producers 16 --records 1000", "--producers 2 --records 10");
         let has_warm_up = text.contains("ottla bench") && !text.contains("bench outage");

@@ -229,6 +229,7 @@ fn a_broker_without_a_controller_does_not_claim_that_the_registry_is_empty() {
     let began = Instant::now();
     while code(&brokers[0].1.get("/schemas/ids/1")) != (500, json!(50001)) {
         assert!(began.elapsed() < Duration::from_secs(60), "the lone broker still says that the id is unknown");
+        std::thread::sleep(Duration::from_millis(50));
     }
 }
 
@@ -253,6 +254,7 @@ fn an_id_means_one_schema_while_clients_race_and_brokers_die() {
             let began = Instant::now();
             while https[victim].get(&format!("/subjects/s{}-0/versions", 100 * victim + 3)).status != 200 {
                 assert!(began.elapsed() < Duration::from_secs(60), "the clients make no progress");
+                std::thread::sleep(Duration::from_millis(5));
             }
             brokers[victim].0.restart();
             clients.map(|client| client.join().expect("each registration succeeds"))
@@ -273,6 +275,7 @@ fn an_id_means_one_schema_while_clients_race_and_brokers_die() {
     let began = Instant::now();
     while !is_honest() {
         assert!(began.elapsed() < Duration::from_secs(60), "the lone broker still says that the id is unknown");
+        std::thread::sleep(Duration::from_millis(50));
     }
     assert_eq!(https[0].get("/subjects/s1-0/versions").ok(), json!([1]));
 }
