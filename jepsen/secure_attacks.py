@@ -65,7 +65,7 @@ def target(broker, other):
 
 def attacker():
     """The path of the program. ATTACKER names another build of it."""
-    return os.environ.get("ATTACKER") or os.path.join(ROOT, os.environ.get("CARGO_TARGET_DIR", "target"), "release", "examples", "attacker")
+    return os.environ.get("ATTACKER") or os.path.join(ROOT, os.environ.get("CARGO_TARGET_DIR", "target"), "debug", "examples", "attacker")
 
 
 def attack(brokers, authority, frames, seed):
@@ -75,7 +75,7 @@ def attack(brokers, authority, frames, seed):
             "login": [request("SaslHandshake", 1, {"Mechanism": "PLAIN"}), request("SaslAuthenticate", 1, {"AuthBytes": sasl.plain(USER)})],
             "exchanges": [exchange(mechanism, version) for mechanism in ("PLAIN", *sasl.HASHES) for version in (0, 1)]}
     if not os.path.exists(attacker()):
-        raise LaneFailed("%s is missing: run `cargo build --release -p ottla --example attacker`" % attacker())
+        raise LaneFailed("%s is missing: run `cargo test --no-run`" % attacker())
     done = subprocess.run([attacker()], input=json.dumps(plan, default=lambda data: data.decode("latin-1")), text=True, stdout=subprocess.PIPE,
                           check=True, timeout=120 + frames / 100)
     report = json.loads(done.stdout)

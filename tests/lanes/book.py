@@ -163,8 +163,10 @@ def run_pages(wanted, needs=book_needs.NEEDS, side_by_side=SIDE_BY_SIDE, seconds
 
 def report(blocks):
     """Lists and counts the blocks that a page excuses. A lane that a page names must exist."""
-    with open(os.path.join(ROOT, ".ci", "run")) as script:
-        lanes = re.findall(r"(?m)^lane_(\w+)\(", script.read())
+    lanes = []
+    for name in ("lanes.sh", "long-lanes.sh"):
+        with open(os.path.join(ROOT, ".ci", name)) as script:
+            lanes += re.findall(r"(?m)^lane_(\w+)\(", script.read())
     skipped = [step for step in blocks if step.is_skipped]
     for step in skipped:
         say("%-28s %s %s" % (step.place, "not run:" if step.how == "not run" else step.how, step.detail))

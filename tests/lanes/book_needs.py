@@ -70,10 +70,14 @@ def rust():
 
 
 def simulator():
-    """$SIMULATOR, which `.ci/run` sets, or a release build. `cargo sim` would compile everything again with its own profile."""
+    """$SIMULATOR, which `.ci/run` sets, or the simulator of `cargo test`. Under another name than debug/sim, it prints the book's commands."""
     if "SIMULATOR" not in os.environ:
-        catalogue.run("cargo build", ["cargo", "build", "--release", "--locked", "-p", "ottla-sim", "--bin", "sim"], cwd=ROOT)
-        return {"SIMULATOR": os.path.join(os.path.dirname(BUILD), "release", "sim")}
+        catalogue.run("cargo test", ["cargo", "test", "--locked", "--no-run"], cwd=ROOT)
+        link = os.path.join(BUILD, "simulator")
+        if not os.path.islink(link):
+            os.makedirs(BUILD, exist_ok=True)
+            os.symlink("../debug/sim", link)
+        return {"SIMULATOR": link}
     return None
 
 

@@ -3,7 +3,7 @@
 
     console.py --timeline FILE --simulator SIM
                                           everything; FILE is from `cargo sim replay SEED --timeline FILE`
-    console.py page --simulator SIM       only the simulator's page, which needs no broker; SIM is target/release/sim
+    console.py page --simulator SIM       only the simulator's page, which needs no broker; SIM is target/ci/simulator
     console.py hostile secure             only these parts; `console/main.js` lists them
     console.py --judge-times              also fail if something takes longer than promised. Needs a quiet machine
     console.py --screenshots              also write the book's pictures, light and dark
@@ -99,7 +99,7 @@ def lane():
     if not options.timeline and (not options.parts or "replay" in options.parts):
         parser.error("the part `replay` needs --timeline FILE: write one with `cargo sim replay 1 --timeline FILE`")
     if not options.simulator and (not options.parts or "page" in options.parts):
-        parser.error("the part `page` needs --simulator SIM: build it with `cargo build --release -p ottla-sim`")
+        parser.error("the part `page` needs --simulator SIM: `.ci/run mutants` leaves one at target/ci/simulator")
     install(options.screenshots)
     check_vendor()
     plan = {"chromium": shutil.which("chromium"), "parts": options.parts, "judgesTimes": options.judge_times}

@@ -9,7 +9,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "clients"))
-from catalogue import BUILD, Missing, jars, need_command, run
+from catalogue import BUILD, Missing, jars, javac, need_command, run
 
 SOURCE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "kafka-tools")
 PACKAGE = "org.apache.kafka.tools."
@@ -30,7 +30,7 @@ def install():
     need_command("javac", "default-jdk-headless")
     classes = os.path.join(BUILD, "kafka-tools")
     path = jars(os.path.join(SOURCE, "pom.xml"), classes)
-    run("javac", ["javac", "-d", classes, "-cp", path, os.path.join(SOURCE, "Tools.java")])
+    javac(classes, path, [os.path.join(SOURCE, "Tools.java")])
     return classes + ":" + path
 
 

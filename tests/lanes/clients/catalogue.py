@@ -3,6 +3,7 @@
 Needs are kept where a second run finds them: programs under target/ci, libraries in the caches of their package managers. A client that
 can't be had raises `Missing` with the reason. Versions are pinned here and in the lock files beside the sources.
 """
+import filecmp
 import glob
 import os
 import shutil
@@ -111,13 +112,23 @@ def jars(pom, folder):
     return os.path.join(libs, "*")
 
 
+def javac(classes: str, path: str, sources: list[str]) -> None:
+    """Compiles only after a change, because another lane may be running these classes."""
+    done = os.path.join(classes, os.path.basename(min(sources)) + ".compiled")
+    wanted = repr([(file, os.stat(file).st_mtime_ns) for file in sorted(sources) + [os.path.join(os.path.dirname(path), "complete")]])
+    if not os.path.exists(done) or open(done).read() != wanted:
+        run("javac", ["javac", "-d", classes, "-cp", path] + sources)
+        with open(done, "w") as out:
+            out.write(wanted)
+
+
 def java_program(name, sources, pom=os.path.join(HERE, "java", "pom.xml"), log="error"):
     """The command line of a program with the libraries of a pom.xml; Kafka's Java client if none is given. No sources: a program of a library."""
     need_command("javac", "default-jdk-headless")
     classes = os.path.join(BUILD, "clients", os.path.basename(os.path.dirname(pom)))
     path = jars(pom, classes)
     if sources:
-        run("javac", ["javac", "-d", classes, "-cp", path] + sources)
+        javac(classes, path, sources)
     return ["java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dorg.slf4j.simpleLogger.defaultLogLevel=" + log,
             "-cp", classes + ":" + path, name]
 
@@ -140,8 +151,10 @@ def node_program(folder):
         run("npm ci", ["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund"], cwd=build)
         shutil.copy(lock, done)
     for name in os.listdir(source):
-        if name.endswith(".js"):
-            shutil.copy(os.path.join(source, name), build)
+        original, copy = os.path.join(source, name), os.path.join(build, name)
+        # Another lane may be reading the copy.
+        if name.endswith(".js") and not (os.path.exists(copy) and filecmp.cmp(original, copy, shallow=False)):
+            shutil.copy(original, copy)
     return ["node", os.path.join(build, "client.js")]
 
 

@@ -1,0 +1,206 @@
+# shellcheck shell=bash disable=SC2153 # `run-one` sets $TARGET
+# The lanes of `run long`: long forms, and comparisons with Kafka and other programs. Their statuses are those of `lanes.sh`.
+
+# Sets SEED from the commit's hash, so that each commit meets other faults. LONG_SEED replaces it.
+draw_seed() {
+  local hash
+  if [ -z "${LONG_SEED:-}" ]; then hash=$(git rev-parse HEAD); fi
+  SEED=${LONG_SEED:-$((16#${hash:0:7}))}
+  echo "seed $SEED; replay with: LONG_SEED=$SEED .ci/run $JOB"
+}
+
+# Our codec against an independent one.
+lane_oracle() { cargo test --locked -p ottla-oracle; }
+
+# Malformed and hostile requests. `cargo test` runs the first of them.
+lane_hostile() {
+  draw_seed
+  HOSTILE_SEED=$SEED HOSTILE_FRAMES=${HOSTILE_FRAMES:-1000000} HOSTILE_ELEMENTS=200000 cargo test --locked --test hostile -- --nocapture
+}
+
+# The same code under a fuzzer: requests, SASL logins, and the handshakes and frames between brokers. They share the time.
+lane_fuzz() {
+  cargo +nightly --version >/dev/null 2>&1 || rustup toolchain install --profile minimal nightly
+  PATH=$PATH:$TARGET/ci/fuzz/bin
+  command -v cargo-fuzz >/dev/null || cargo install --locked --debug --root "$TARGET/ci/fuzz" cargo-fuzz
+  python3 tests/fuzz/seeds.py tests/fuzz/seeds
+  draw_seed
+  local target seeds
+  for target in requests sasl hello peer; do
+    mkdir -p "tests/fuzz/corpus/$target"
+    seeds=; [ "$target" != requests ] || seeds=tests/fuzz/seeds
+    # Without this flag, cargo-fuzz also builds and links unused code.
+    cargo +nightly fuzz run --strip-dead-code --fuzz-dir tests/fuzz "$target" "tests/fuzz/corpus/$target" $seeds -- \
+      -seed="$SEED" -max_total_time="$(( (${FUZZ_SECONDS:-40} + 3) / 4 ))" -max_len=65536 -timeout=10 -print_final_stats=1 || return 1
+  done
+}
+
+# Fuzzes our parsers of stores, tokens, JAAS and properties, each for ten minutes.
+lane_parsers() { tests/fuzz/parsers/run "${FUZZ_SECONDS:-600}"; }
+
+# The client library copies a topic exactly once in Apache Kafka; needs Java.
+lane_copy() {
+  need_tests
+  with_reason python3 tests/lanes/copy_topic.py cargo test --locked --test process
+}
+
+# A backup to MinIO under transactional load, and its restore into empty brokers; needs Java. Also shows that its benchmark works.
+lane_backup() {
+  name_binary
+  with_reason python3 tests/lanes/backup.py && python3 tests/lanes/backup_speed.py --megabytes 20 --only folder
+}
+
+# A move from Apache Kafka under kills, with a group and a Streams application; needs Java.
+lane_adopt() { need_binary && with_reason python3 tests/lanes/adopt.py; }
+
+# The same SQL queries on the embedded engine and on Apache Flink, which loses a task manager; needs Java.
+lane_sqlflink() {
+  need_binary
+  with_reason python3 tests/lanes/sql_flink.py
+}
+
+# Tiered storage in a real S3 server, which goes away and comes back. Also shows that its benchmark works.
+lane_tiered() {
+  need_kcat
+  name_binary
+  with_reason python3 tests/lanes/tiered.py && python3 tests/lanes/tiered_speed.py --megabytes 20 --repeats 1
+}
+
+# `cargo check` for macOS and arm64 Linux.
+lane_laptops() { with_reason python3 tests/lanes/laptops.py; }
+
+# `cargo install --git`, and `ottla dev` outside the checkout.
+lane_installed() { with_reason python3 tests/lanes/installed.py "$TARGET/ci/installed"; }
+
+# Other seeds than those of the lane `test`.
+lane_sim() {
+  draw_seed
+  sim run --base "$SEED" --seeds "${SIM_SEEDS:-2000}"
+  sim run --base "$SEED" --seeds 1000 --plan sim/plans/one-sector-in-a-hundred.plan
+}
+
+# The hash of all traces must not depend on the build profile.
+lane_profiles() { has_same_hash cargo run --profile campaign -q --locked -p ottla-sim --bin sim -- run --workers 2; }
+
+# The same faults, clients and checks, with the real network shell between them.
+lane_madsim() {
+  draw_seed
+  sim run --madsim --base "$SEED" --seeds "${SIM_MADSIM_SEEDS:-3800}"
+  sim corpus --madsim
+}
+
+# The share consumers of Java, librdkafka and franz-go, and Kafka's own tools for share groups.
+lane_share() {
+  need_binary
+  with_reason python3 tests/lanes/share_clients.py && with_reason python3 tests/lanes/tools_share.py
+}
+
+# Every kind of real fault against a share group. Needs root.
+lane_share_faults() {
+  draw_seed
+  jepsen share --minutes "${JEPSEN_MINUTES:-10}" --seed "$SEED"
+}
+
+# The same against Apache Kafka, and restarts of the SQL server with and without its state; needs Java.
+lane_sql_kafka() {
+  need_binary
+  with_reason python3 tests/lanes/sql.py --kafka && with_reason python3 tests/lanes/sql_rights.py
+}
+
+# Each input of a query counts once, on the event heap and under madsim.
+lane_sql_seeds() {
+  draw_seed
+  SIM_BASE=$SEED SIM_SQL_SEEDS=${SIM_SQL_SEEDS:-2000} cargo test --locked --test simulation seeds:: -- --nocapture
+}
+
+# A query with ten times as much state as the SQL server's memory limit. Needs 6 GB of disk.
+lane_sql_state() { need_binary && python3 tests/lanes/sql_state.py; }
+
+# The SQL server's time limits. It waits for five minutes, and needs almost no CPU.
+lane_sql_timeouts() { need_binary && python3 tests/lanes/sql_timeouts.py; }
+
+# Kills brokers and SQL servers under running queries. Needs root.
+lane_sql_kills() {
+  draw_seed
+  jepsen sql --minutes "${JEPSEN_MINUTES:-10}" --seed "$SEED"
+}
+
+# The book's recipes, with rsyslog, PostgreSQL, Debezium, Chromium and Apache Kafka.
+lane_recipes() {
+  need_binary
+  with_reason python3 tests/lanes/recipes.py
+}
+
+# Twenty rolling restarts under load, with one slow broker.
+lane_rolling() {
+  ROLLING_ROUNDS=20 ROLLING_RECORDS_PER_SECOND=2000 cargo test --locked --test process rolling_restarts
+}
+
+# Rolls a cluster under load from each release to this build, back, and forward again. OTTLA_RELEASED names the binary of one release;
+# without it, the lane builds them with little optimisation.
+lane_upgrade() {
+  need_confluent
+  need_binary
+  if [ -n "${OTTLA_RELEASED:-}" ]; then
+    "$VENV/bin/python" jepsen/elastic.py --previous "$OTTLA_RELEASED"
+    return
+  fi
+  local release source
+  for release in "$NEWEST_RELEASE" "$FIRST_RELEASE"; do
+    source=$TARGET/ci/$release
+    mkdir -p "$source"
+    git archive "$release" | tar x -C "$source"
+    (cd "$source" && CARGO_PROFILE_RELEASE_OPT_LEVEL=1 CARGO_PROFILE_RELEASE_DEBUG=false \
+      cargo build --release --locked -p ottla --target-dir target)
+    "$VENV/bin/python" jepsen/elastic.py --previous "$source/target/release/ottla"
+  done
+}
+
+# The guard of the released Rust interface fails for each kind of change that would break a program.
+lane_released() { with_reason python3 tests/lanes/released_breaks.py; }
+
+# The fully optimised binary, in the packages and with kcat.
+lane_dist() {
+  need_kcat
+  cargo build --profile dist --locked -p ottla
+  export OTTLA=$TARGET/dist/ottla
+  with_reason python3 tests/lanes/packages.py
+  python3 tests/lanes/clients.py kcat
+}
+
+# The lane `jepsen` with other faults, and for longer. Needs root.
+lane_jepsen_seeds() {
+  need_confluent
+  draw_seed
+  jepsen run --minutes "${JEPSEN_MINUTES:-10}" --seed "$SEED"
+}
+
+# Kills brokers and programs of Kafka Streams, Kafka Connect and MirrorMaker 2.
+lane_ecosystem() {
+  need_confluent
+  need_binary
+  draw_seed
+  with_reason "$VENV/bin/python" jepsen/streams.py --seed "$SEED" --minutes 0.1
+  with_reason "$VENV/bin/python" jepsen/streams.py --seed "$SEED" --minutes 0.1 --protocol streams
+  with_reason python3 tests/lanes/tools_streams.py
+  with_reason "$VENV/bin/python" jepsen/connect.py --seed "$SEED" --minutes 0.1
+}
+
+# Shows that the commands of the tables of speeds work. Their figures need a quiet machine.
+lane_bench() {
+  name_binary
+  python3 tests/lanes/bench.py --rows 1,2,4,24 --no-kafka --seconds 1 --repeats 1 &&
+    python3 tests/lanes/partition_speed.py --rows fetch cold librdkafka keyed-100 ceiling --systems ottla --seconds 1 --repeats 1 --warm-up 0 &&
+    python3 tests/lanes/share_speed.py --systems ottla --consumers 10 --fetches 200
+}
+
+# After many changes, the controller's log is still short, and a broker needs little more memory than in a new cluster.
+lane_start() {
+  CONTROLLER_CHANGES=10000 cargo test --locked --test process controller_log -- --nocapture
+}
+
+# Damages 1 % of the sectors of three brokers, ten times each while they run, after a stop and after a kill. Prints what the repairs
+# fetch, and what the scrubber costs producers. That figure needs a quiet machine, and the same command with `--profile dist`.
+lane_damage() {
+  DAMAGE_RUNS=${DAMAGE_RUNS:-10} cargo test --locked --test process damage::sectors -- --nocapture --test-threads 1
+}
