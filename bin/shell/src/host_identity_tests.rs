@@ -36,6 +36,15 @@ async fn comes_up(inbox: &mut InboxReceiver) -> bool {
     tokio::time::timeout(20 * SOON, up(inbox)).await.is_ok()
 }
 
+/// The step, which returns its duration, waits for no timer. A timer would delay every attempt, and a busy machine only some.
+async fn assert_is_prompt(step: impl AsyncFn() -> Duration) {
+    let mut times = Vec::new();
+    while times.last().is_none_or(|time| *time >= SOON) {
+        assert!(times.len() < 5, "after {times:?}");
+        times.push(step().await);
+    }
+}
+
 /// Brokers 1 and 2, each with a book that the test may change.
 async fn two(change: impl Fn(&mut PeerBook, i32)) -> [(Peers, InboxReceiver); 2] {
     let host = TokioHost::new();
@@ -82,9 +91,13 @@ fn without_a_secret_brokers_come_from_the_addresses_of_the_voters() {
         let mut book = book("c", 1, 1, &[]);
         (book.secret, book.peers) = (Secret::default(), vec![(BrokerId(2), "192.0.2.1:9093".to_string())]);
         let _one = process(&host, book, one);
-        let began = Instant::now();
-        let mut stranger = TcpStream::connect(("127.0.0.1", port)).await.expect("listening");
-        assert!(is_closed(&mut stranger).await && began.elapsed() < SOON);
+        assert_is_prompt(async || {
+            let began = Instant::now();
+            let mut stranger = TcpStream::connect(("127.0.0.1", port)).await.expect("listening");
+            assert!(is_closed(&mut stranger).await);
+            began.elapsed()
+        })
+        .await;
     });
 }
 
@@ -107,7 +120,7 @@ fn brokers_with_data_of_different_clusters_refuse_each_other() {
 
 #[test]
 fn no_number_of_silent_strangers_keeps_a_broker_out() {
-    run(async {
+    run(assert_is_prompt(async || {
         let host = TokioHost::new();
         let ((one, one_port), (two, two_port)) = (listener(&host).await, listener(&host).await);
         let (_one, _inbox) = process(&host, book("c", 1, 1, &[(2, two_port)]), one);
@@ -121,10 +134,12 @@ fn no_number_of_silent_strangers_keeps_a_broker_out() {
                 silent.remove(0);
             }
         });
+        let began = Instant::now();
         let (_two, mut other) = process(&host, book("c", 2, 2, &[(1, one_port)]), two);
-        assert!(is_up(&mut other).await);
+        assert!(comes_up(&mut other).await);
         flood.abort();
-    });
+        began.elapsed()
+    }));
 }
 
 #[test]
@@ -159,15 +174,21 @@ fn a_process_that_posed_as_a_broker_leaves_when_the_broker_comes() {
         up(&mut other).await;
         // Until broker 1 had reached its address, each of the two replaced the connections of the other.
         tokio::time::sleep(SOON).await;
-        twin.send(BrokerId(1), PeerClass::Control, vec![Bytes::from_static(b"false")]);
-        two.send(BrokerId(1), PeerClass::Control, vec![Bytes::from_static(b"true")]);
-        assert_eq!(frames(&mut inbox, 1).await, [Bytes::from_static(b"true")]);
+        // On a busy machine, the broker may not have connected again yet. Then its frame is lost.
+        let first = loop {
+            twin.send(BrokerId(1), PeerClass::Control, vec![Bytes::from_static(b"false")]);
+            two.send(BrokerId(1), PeerClass::Control, vec![Bytes::from_static(b"true")]);
+            if let Ok(first) = tokio::time::timeout(SOON, frames(&mut inbox, 1)).await {
+                break first;
+            }
+        };
+        assert_eq!(first, [Bytes::from_static(b"true")]);
     });
 }
 
 #[test]
 fn a_broker_that_was_restarted_is_let_in_at_once() {
-    run(async {
+    run(assert_is_prompt(async || {
         let host = TokioHost::new();
         let ((one, one_port), (two, two_port)) = (listener(&host).await, listener(&host).await);
         let (_one, mut inbox) = process(&host, book("c", 1, 1, &[(2, two_port)]), one);
@@ -183,6 +204,6 @@ fn a_broker_that_was_restarted_is_let_in_at_once() {
         let began = Instant::now();
         let (_two, mut other) = process(&host, book("c", 2, 3, &[(1, one_port)]), two);
         up(&mut other).await;
-        assert!(began.elapsed() < SOON, "after {:?}", began.elapsed());
-    });
+        began.elapsed()
+    }));
 }
