@@ -18,9 +18,6 @@ use ottla_plan::{ClientKind, FaultKind, Plan, Setting};
 
 /// Microseconds between two looks at damaged disks.
 const LOOK_US: u64 = 250_000;
-/// After the faults, the operator restarts a broker at most so often for damage that its start has passed. If each start passes
-/// it again, further restarts would only interrupt the repair.
-const RESTARTS_MAX: u64 = 40;
 /// One process begins to copy the same file at most so often. Each pause after a damaged copy is twice as long.
 const COPIES_MAX: u64 = 12;
 /// One process fetches at most so many times its damaged files from each broker. It asks again while faults last.
@@ -37,8 +34,6 @@ pub(crate) struct Repairs {
     is_watching: bool,
     /// How often a copy of a file began, by broker and life.
     copies: SortedMap<(usize, u64, FileName), u64>,
-    /// The restarts that count for [`RESTARTS_MAX`], by broker.
-    restarts: SortedMap<usize, u64>,
 }
 
 impl Repairs {
@@ -74,10 +69,9 @@ impl Cluster {
             }
             self.forget_missing(node);
             let is_stranded = self.repairs.has_backups && self.hollow_logs(node).any(|log_id| !self.has_sound_majority(log_id));
-            let is_outdated = self.has_read_outdated_commands(node) && self.may_restart(node);
             // An open replica serves its other records, so the operator leaves it until the faults end.
             let is_urgent = |file: &FileName| !self.is_buggy || file.log_id().is_some_and(|log_id| !self.is_open(node, log_id));
-            if is_stranded || is_outdated || self.lost_files(node).iter().any(is_urgent) {
+            if is_stranded || self.lost_files(node).iter().any(is_urgent) {
                 self.end(node, CrashKind::Kill, None);
                 self.start(node);
             }
@@ -85,25 +79,6 @@ impl Cluster {
         if (0..self.shape.brokers).any(|node| self.disk(node).is_rotten() || self.hollow_logs(node).next().is_some()) {
             self.watch_damage();
         }
-    }
-
-    /// Whether a start waits in the controller's log behind bytes that are damaged by now, and no leader can help. A restart lets
-    /// the broker find that damage.
-    fn has_read_outdated_commands(&self, node: usize) -> bool {
-        let known = self.broker(node).and_then(|broker| broker.damage().next());
-        known.filter(|it| it.is_offline && it.log_id == LogId::CONTROLLER && self.repairs.has_backups).is_some_and(|it| {
-            let read = u32::try_from(it.positions.start).expect("simulated files are small");
-            let is_earlier = |file: FileName| matches!(file, FileName::Segment { .. }) && file < it.file;
-            let has_earlier = matches!(it.file, FileName::Segment { .. }) && self.disk(node).damaged_files().any(is_earlier);
-            (has_earlier || self.disk(node).is_damaged(it.file, 0, read)) && !self.has_sound_majority(it.log_id)
-        })
-    }
-
-    /// Counts one more restart, and returns whether it is within the limit.
-    fn may_restart(&mut self, node: usize) -> bool {
-        let restarts = self.repairs.restarts.entry(node).or_default();
-        *restarts += u64::from(!self.is_buggy);
-        *restarts <= RESTARTS_MAX
     }
 
     fn is_open(&self, node: usize, log_id: LogId) -> bool {
