@@ -2,6 +2,7 @@
 //!
 //! Damage stays until a broker repairs it. Other faults and moves may destroy the last copy of a batch, though. The simulated
 //! operator then restores the file from a backup. It decides that from the disks, never because a repair takes long.
+//! It restarts a broker only for such a restore.
 
 use super::Cluster;
 use super::event::Event;
@@ -68,10 +69,9 @@ impl Cluster {
                 self.fail(FailureKind::Liveness, "repair cost", what);
             }
             self.forget_missing(node);
-            let is_stranded = self.repairs.has_backups && self.hollow_logs(node).any(|log_id| !self.has_sound_majority(log_id));
             // An open replica serves its other records, so the operator leaves it until the faults end.
             let is_urgent = |file: &FileName| !self.is_buggy || file.log_id().is_some_and(|log_id| !self.is_open(node, log_id));
-            if is_stranded || self.lost_files(node).iter().any(is_urgent) {
+            if self.lost_files(node).iter().any(is_urgent) || self.has_deleted_lost_file(node) {
                 self.end(node, CrashKind::Kill, None);
                 self.start(node);
             }
@@ -110,6 +110,15 @@ impl Cluster {
         let disk = self.disk(node);
         let is_lost = |piece: &Piece<'_>| piece.is_damaged(disk) && !self.is_repairable(node, piece);
         disk.damaged_files().filter(|file| self.repairs.has_backups && pieces(disk, *file).iter().any(is_lost)).collect()
+    }
+
+    /// Whether a replica has deleted its damaged producer state, and waits for a snapshot that no leader can send.
+    fn has_deleted_lost_file(&self, node: usize) -> bool {
+        let is_lost = |(file, bytes): (FileName, &[u8])| {
+            self.hollow_logs(node).any(|log_id| file.log_id() == Some(log_id))
+                && !self.is_repairable(node, &Piece { file, position: 0, bytes, index: None })
+        };
+        self.repairs.has_backups && self.disk(node).deleted_files().any(is_lost)
     }
 
     /// Whether a broker has a piece in memory, or can get it from a replica, or the others can elect a leader to send a snapshot.

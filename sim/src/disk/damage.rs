@@ -134,6 +134,11 @@ impl SimDisk {
         }
     }
 
+    /// The damaged producer states that the running broker has deleted, with their original bytes.
+    pub(crate) fn deleted_files(&self) -> impl Iterator<Item = (FileName, &[u8])> {
+        self.deleted.iter().map(|(file, data)| (*file, data.as_slice()))
+    }
+
     /// Before a start, which may still need these files: those that are not back count as vanished.
     pub(crate) fn miss_deleted(&mut self) {
         for (file, data) in std::mem::take(&mut self.deleted) {
