@@ -5,6 +5,11 @@
 //! order of the seeds. It stops early only after `failures_max` failures, and then reports the first ones in the order of the
 //! seeds.
 
+mod restores;
+
+#[doc(hidden)]
+pub use restores::Restores;
+
 use crate::report::{Counters, Failure, FailureKind, Report};
 use crate::{Options, World, draw_around, draw_plan};
 use ottla_core::mutant::Mutant;
@@ -180,14 +185,22 @@ pub fn run(campaign: &Campaign, on_failure: impl Fn(&Report) + Sync) -> Summary 
 /// # Panics
 /// As for [`run`].
 pub fn run_around(campaign: &Campaign, given: Option<&Plan>, on_failure: impl Fn(&Report) + Sync) -> Summary {
-    let plan = |n| {
-        let seed = campaign.base.wrapping_add(n);
-        given.map_or_else(|| draw_plan(seed), |given| draw_around(given, seed))
-    };
-    run_plans(campaign, &plan, &on_failure)
+    run_plans(campaign, &|n| plan_of(campaign, given, n), &on_failure).0
 }
 
-/// The same, but only the seeds whose plan has a client of this kind run and count. Commas separate several kinds, of which a
+/// The same, and also counts the seeds with a restore.
+#[doc(hidden)]
+#[must_use]
+pub fn run_counting_restores(campaign: &Campaign, given: Option<&Plan>) -> (Summary, Restores) {
+    run_plans(campaign, &|n| plan_of(campaign, given, n), &|_| ())
+}
+
+fn plan_of(campaign: &Campaign, given: Option<&Plan>, n: u64) -> Plan {
+    let seed = campaign.base.wrapping_add(n);
+    given.map_or_else(|| draw_plan(seed), |given| draw_around(given, seed))
+}
+
+/// Like [`run`], but only the seeds whose plan has a client of this kind run and count. Commas separate several kinds, of which a
 /// plan must have each.
 ///
 /// # Errors
@@ -196,6 +209,12 @@ pub fn run_around(campaign: &Campaign, given: Option<&Plan>, on_failure: impl Fn
 /// # Panics
 /// As for [`run`].
 pub fn run_with_client(campaign: &Campaign, kind: &str) -> Result<Summary, String> {
+    run_with_client_counting_restores(campaign, kind).map(|(summary, _)| summary)
+}
+
+/// The same, and also counts the seeds with a restore.
+#[doc(hidden)]
+pub fn run_with_client_counting_restores(campaign: &Campaign, kind: &str) -> Result<(Summary, Restores), String> {
     let (known, wanted) = (kinds(), kind.split(',').map(str::trim));
     if let Some(unknown) = wanted.clone().find(|kind| !known.contains(kind)) {
         return Err(format!("there is no kind of client {unknown}; choose one of {}", known.join(", ")));
@@ -224,7 +243,11 @@ fn has_kind(plan: &Plan, kind: &str) -> bool {
 }
 
 /// Runs the plans with the numbers from 0 on.
-fn run_plans(campaign: &Campaign, plan: &(dyn Fn(u64) -> Plan + Sync), on_failure: &(dyn Fn(&Report) + Sync)) -> Summary {
+fn run_plans(
+    campaign: &Campaign,
+    plan: &(dyn Fn(u64) -> Plan + Sync),
+    on_failure: &(dyn Fn(&Report) + Sync),
+) -> (Summary, Restores) {
     let (next, failed) = (AtomicU64::new(0), AtomicUsize::new(0));
     let done: Mutex<SortedMap<u64, Done>> = Mutex::new(SortedMap::new());
     std::thread::scope(|scope| {
@@ -255,12 +278,13 @@ fn run_plans(campaign: &Campaign, plan: &(dyn Fn(u64) -> Plan + Sync), on_failur
             });
         }
     });
-    let mut summary = Summary::default();
+    let (mut summary, mut restores) = (Summary::default(), Restores::default());
     for (_, one) in done.into_inner().expect("no worker panicked") {
         summary.seeds += 1;
         summary.simulated_us += one.report.simulated_us;
         summary.worker_us += one.wall_us;
         summary.counters.add(&one.report.counters);
+        restores.add(&one.report.counters);
         summary.coverage.add(&one.report.moments);
         summary.mismatches += u64::from(one.is_mismatch);
         summary.hash = (summary.hash.rotate_left(17) ^ one.report.hash).wrapping_mul(0x9e37_79b9_7f4a_7c15);
@@ -268,5 +292,5 @@ fn run_plans(campaign: &Campaign, plan: &(dyn Fn(u64) -> Plan + Sync), on_failur
             summary.failures.push(one.report);
         }
     }
-    summary
+    (summary, restores)
 }

@@ -24,10 +24,11 @@ fn brokers_keep_their_promises_in_every_seed() {
         failures_max: 5,
         is_madsim: false,
     };
-    let summary = campaign::run(&campaign, |_| ());
-    println!("{}", summary.line());
+    let (summary, restores) = campaign::run_counting_restores(&campaign, None);
+    println!("{} {restores}", summary.line());
     ottla_sim::shrink::expect_no_failure(crate::SIM, &campaign, &summary);
     assert_eq!(summary.seeds, campaign.seeds);
+    assert_eq!(restores.check(), Ok(()));
     // A campaign without faults proves nothing. The rarest events need thousands of seeds.
     let faults = summary.counters.list().into_iter().filter(|(name, _)| ["crashes", "pauses", "cuts"].contains(name));
     assert!(campaign.seeds < 100 || faults.map(|(_, count)| count).sum::<u64>() >= 2_000, "{}", summary.line());

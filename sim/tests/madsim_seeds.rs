@@ -24,10 +24,11 @@ fn the_real_shell_keeps_its_promises_in_every_seed() {
         failures_max: 5,
         is_madsim: true,
     };
-    let summary = campaign::run(&campaign, |_| ());
-    println!("{}", summary.line());
+    let (summary, restores) = campaign::run_counting_restores(&campaign, None);
+    println!("{} {restores}", summary.line());
     ottla_sim::shrink::expect_no_failure(crate::SIM, &campaign, &summary);
     assert_eq!(summary.seeds, campaign.seeds);
+    assert_eq!(restores.check(), Ok(()));
     let counters = summary.counters;
     assert!(counters.acked > 0 && counters.reads > 0 && counters.crashes > 0, "{}", summary.line());
     if campaign.seeds >= SEEDS {

@@ -3,10 +3,11 @@
 use super::source::Source;
 use super::words::Words;
 use super::{Job, commit};
+use ottla_core::mutant::Mutant;
 use ottla_sim::aim::Coverage;
 use ottla_sim::campaign::{self, Campaign};
 use ottla_sim::files::say;
-use ottla_sim::{Options, World};
+use ottla_sim::{FailureKind, Options, World};
 
 /// `sim run --help`.
 pub const HELP: &str = "\
@@ -26,7 +27,8 @@ Usage: cargo sim run [OPTIONS]
   --mutant NUMBER        build a deliberate bug into the brokers (`cargo sim mutants --list` lists them)
   --madsim               run the real network shell over madsim
 
-Exit code: 0 all promises kept, 1 wrong options, 2 a broken safety promise, 3 no progress, 4 two runs of a seed differ.
+Exit code: 0 all promises kept, 1 wrong options, 2 a broken safety promise, 3 no progress, or too many seeds needed a file
+from a backup, 4 two runs of a seed differ.
 
 Example:
   cargo sim run --seeds 10000
@@ -70,9 +72,9 @@ fn run(
     let source_of = |seed| Source { seed: Some(seed), ..source.clone() };
     campaign.options.mutant = source_of(campaign.base).load()?.1;
     let given = source.read()?;
-    let summary = match kind {
-        Some(kind) => campaign::run_with_client(&campaign, kind)?,
-        None => campaign::run_around(&campaign, given.as_ref(), |_| ()),
+    let (summary, restores) = match kind {
+        Some(kind) => campaign::run_with_client_counting_restores(&campaign, kind)?,
+        None => campaign::run_counting_restores(&campaign, given.as_ref()),
     };
     for report in &summary.failures {
         say(report);
@@ -91,7 +93,12 @@ fn run(
     if given.is_some() {
         super::replay::warn_of_spared(summary.counters.spared);
     }
-    say(summary.line());
+    say(format_args!("{} {restores}", summary.line()));
+    let is_ordinary = given.is_none() && kind.is_none() && campaign.options.mutant == Mutant::None;
+    if let Some(what) = restores.check().err().filter(|_| is_ordinary && summary.exit_code() == 0) {
+        say(format_args!("FAILED: {what}"));
+        return Ok(FailureKind::Liveness.exit_code());
+    }
     match summary.failures.len() {
         0 => say(format_args!("Passed: none of {} seeds failed.", summary.seeds)),
         failed => say(format_args!("FAILED: {failed} of {} seeds.", summary.seeds)),
