@@ -274,7 +274,7 @@ impl ClassicGroup {
     }
 
     /// Panics when an invariant does not hold. O(n).
-    #[cfg(test)]
+    #[cfg(any(test, feature = "mutants"))]
     pub fn check_invariants(&self) {
         let members = || self.members.values();
         assert_eq!(self.ready, members().filter(|member| member.is_ready).count());

@@ -60,7 +60,7 @@ impl ClassicGroups {
     ) -> Option<R> {
         let group = self.groups.get_mut(id)?;
         let result = decide(group, &mut GroupTurn::new(id, turn, &mut self.waiting));
-        #[cfg(test)]
+        #[cfg(any(test, feature = "mutants"))]
         if group.members.len() + group.pending.len() < 100 {
             group.check_invariants();
             let known = group.members.values().filter(|member| member.caller.is_some()).count();
