@@ -192,4 +192,21 @@ fn plain_cargo_test_has_every_package_of_the_product() {
         ["core", "core/base", "core/replica", "core/controller", "core/coordinator", "net", "tests/oracle"],
         "add the new package to `default-members`"
     );
+    // Their unit tests, and the simulator's, run only through a twin package.
+    let twins = ["core/unit-tests", "sim/unit-tests"].map(|twin| {
+        assert!(tested.contains(&twin), "{twin}");
+        (twin, tree.text(&format!("{twin}/Cargo.toml")).expect(twin))
+    });
+    left_out.retain(|member| *member != "tests/oracle");
+    for member in left_out.iter().chain(&["sim"]) {
+        let is_built = twins.iter().any(|(twin, manifest)| {
+            let inner = member.strip_prefix(twin.trim_end_matches("/unit-tests"));
+            let folder = inner.map_or(format!("../../{member}"), |inner| format!("..{inner}"));
+            manifest.contains(&format!("\npath = \"{folder}/src/lib.rs\""))
+        });
+        assert!(is_built, "no twin package runs the unit tests of {member}");
+    }
+    for member in left_out {
+        assert!(!tree.has(&format!("{member}/tests/")), "`cargo test` does not run {member}/tests");
+    }
 }
