@@ -44,22 +44,32 @@ pub fn run(arguments: &[&str]) -> Result<ExitCode, String> {
     if folders.is_empty() {
         return Err("No package has changed since the last commit. Name one, as in `cargo quick core/coordinator`.".into());
     }
-    let mut failed = Vec::new();
+    let (mut failed, mut has_tested) = (Vec::new(), false);
     for folder in folders {
         let words = [test_command(folder)?, filters.iter().map(|word| (*word).to_string()).collect()].concat();
         println!("cargo {}", words.join(" "));
-        if options.is_empty() && !succeeds(cargo().args(words)) {
+        if options.is_empty() && !succeeds(cargo().args(&words)) {
             failed.push(folder);
         }
+        has_tested = has_tested || filters.is_empty() || !options.is_empty() || !failed.is_empty() || selects_a_test(&words);
         if let Some((_, target)) = SIMULATIONS.iter().find(|(other, _)| *other == folder) {
             println!("These are only the unit tests of {folder}. `cargo test --test {target}` runs its simulations.");
         }
+    }
+    if !has_tested {
+        return Err(format!("No test of these packages matches {}.", filters[1..].join(" ")));
     }
     if failed.is_empty() {
         return Ok(ExitCode::SUCCESS);
     }
     println!("failed: {}", failed.join(", "));
     Ok(ExitCode::FAILURE)
+}
+
+/// Cargo reports success for a filter that matches no test.
+fn selects_a_test(words: &[String]) -> bool {
+    let listed = cargo().args(words).arg("--list").output();
+    listed.is_ok_and(|output| String::from_utf8_lossy(&output.stdout).lines().any(|line| line.ends_with(": test")))
 }
 
 /// Cargo's arguments for the tests of the package in this folder.
@@ -72,6 +82,7 @@ fn test_command(folder: &str) -> Result<Vec<String>, String> {
     }
     if SIMULATIONS.iter().any(|(other, _)| *other == folder) {
         words.push("--lib");
+        words.extend(text.contains("\n[[bin]]").then_some("--bins"));
     } else if folder == "core/protocol" {
         // Its tests are in another package.
         words.splice(4.., ["ottla-tests", "--test", "codec"]);

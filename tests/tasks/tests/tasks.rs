@@ -27,7 +27,7 @@ fn the_protocol_is_tested_where_its_tests_are() {
 #[test]
 fn simulations_are_left_out_and_named() {
     let (_, text) = quick(&["../../sim/src"]);
-    assert!(text.contains("-p ottla-sim --lib\n") && text.contains("`cargo test --test simulations`"), "{text}");
+    assert!(text.contains("-p ottla-sim --lib --bins\n") && text.contains("`cargo test --test simulations`"), "{text}");
 }
 
 #[test]
