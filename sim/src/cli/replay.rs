@@ -145,7 +145,7 @@ pub fn warn_of_spared(spared: u64) {
 /// Prints the commands with which a person goes on after a failed run.
 pub fn print_commands(source: &Source, report: &Report, world: World) {
     let host = world.option();
-    // A person who runs the build of `cargo test` does not want to wait for that of `cargo sim`.
+    // A person who calls the program by its path gets commands with that path.
     let sim = std::env::args().next().filter(|path| path.ends_with("debug/sim")).unwrap_or_else(|| "cargo sim".into());
     say(format_args!("replay: {sim} replay {source}{host} --trace"));
     say(format_args!("look:   {sim} replay {source}{host} --html run.html"));

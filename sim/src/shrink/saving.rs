@@ -34,7 +34,7 @@ pub fn expect_no_failure(program: &str, campaign: &Campaign, summary: &Summary) 
 
 /// The message of a red test: the failure of `plan`, its smallest plan after up to 30 s, and the command that continues.
 ///
-/// The commands name `program`, the simulator that was built for the test. `cargo sim` would first build for minutes.
+/// The commands name `program`, the simulator that was built for the test.
 #[must_use]
 pub fn explain(program: &str, name: &str, plan: &Plan, report: &Report, campaign: &Campaign) -> String {
     let saved = shrink(plan, campaign, RED_TEST_LIMIT).and_then(|shrunk| shrunk.save(&save_path(name), campaign));

@@ -22,10 +22,12 @@ pub fn run(arguments: &[&str]) -> Result<ExitCode, String> {
     hand_over(command.args(arguments)).map_err(|why| format!("can't start {}: {why}", simulator.display()))
 }
 
-/// The simulator takes the place of this process, so it gets the signals.
+/// The simulator takes the place of this process, so it gets the signals. Without its path as its name, it prints replay commands
+/// with `cargo sim`, which build a repair before they run.
 #[cfg(unix)]
 fn hand_over(command: &mut Command) -> std::io::Result<ExitCode> {
-    Err(std::os::unix::process::CommandExt::exec(command))
+    use std::os::unix::process::CommandExt;
+    Err(command.arg0("sim").exec())
 }
 
 #[cfg(not(unix))]
