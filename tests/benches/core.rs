@@ -1,6 +1,6 @@
 //! Measures the cost of one batch inside the broker's state machine alone, without network layer and disk.
 //!
-//! `cargo bench -p ottla-tests --bench core` prints the nanoseconds, allocations and allocated bytes per batch of 16 KiB for:
+//! `cargo bench --profile dist -p ottla-tests --bench core` prints the nanoseconds, allocations and allocated bytes per batch of 16 KiB for:
 //! - decoding and checking the Produce frame (CRC, walk over the records; connection tasks do this outside the main loop);
 //! - the leader's state machine at replication factor 1 and 3, from the request to the answer with acks=all, with one batch and
 //!   with sixteen in each pass of the main loop;

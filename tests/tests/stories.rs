@@ -37,7 +37,7 @@ fn every_story_is_true() {
     assert!(
         wrong.is_empty(),
         "{} stories are not true. If the new answers are right, rewrite the files:\n  \
-         UPDATE_EXPECT=1 cargo test -p ottla-tests --test stories\n{}",
+         UPDATE_EXPECT=1 cargo test --test stories\n{}",
         wrong.len(),
         wrong.join("\n")
     );

@@ -41,7 +41,7 @@ fn expect(page: &str, true_text: &str) {
     let first = shown.lines().zip(true_text.lines()).find(|(shown, wanted)| shown != wanted);
     assert!(
         shown == true_text,
-        "{page} is out of date: run `UPDATE_EXPECT=1 cargo test -p ottla --test process reference`. Shown and true: {first:#?}"
+        "{page} is out of date: run `UPDATE_EXPECT=1 cargo test --test process reference`. Shown and true: {first:#?}"
     );
 }
 

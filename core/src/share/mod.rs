@@ -5,7 +5,6 @@
 //!
 //! | file | what |
 //! |---|---|
-//! | `progress` | the stored form of a share partition |
 //! | `window` | the unfinished records with their locks |
 //! | `acknowledgement` | checks the acknowledgements of a request |
 //! | `read_ahead` | batches that the leader has read for the next fetches |

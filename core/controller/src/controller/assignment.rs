@@ -5,7 +5,7 @@
 //! only the target replicas vote, the controller removes the others. Cancelling a reassignment reassigns the partition to its
 //! original replicas. For the metadata log, the target replicas are the controllers, and all other brokers stay learners.
 //!
-//! The encoded form of an assignment begins with its length. Then come the current members (see `log/members.rs`), the list of
+//! The encoded form of an assignment begins with its length. Then come the current members (see `ottla_base::members`), the list of
 //! original replicas (i32 each), and the list of target replicas (i32 each).
 
 use super::bytes_io::{ByteReader, ByteWriter};

@@ -8,7 +8,6 @@
 //! | `replica_log` | the log of one replica: segments of plain Kafka v2 batches, which are also raft's log |
 //! | `segment`, `segment_index`, `tail`, `epochs` | a segment and its sparse index; the newest entries in memory; leader epochs |
 //! | `checked_block` | checks CRCs once for all consumers that share a read |
-//! | `members` | which brokers have a replica of a log, and which of them vote |
 //! | `scan` | reads a log back at startup |
 //! | `survey` | finds the damaged batches of a file, and the bytes that repair them |
 //! | `archive`, `archive_index`, `archive_list` | the older part of a log that was compacted |
