@@ -202,5 +202,6 @@ lane_start() {
 # Damages 1 % of the sectors of three brokers, ten times each while they run, after a stop and after a kill. Prints what the repairs
 # fetch, and what the scrubber costs producers. That figure needs a quiet machine, and the same command with `--profile dist`.
 lane_damage() {
-  DAMAGE_RUNS=${DAMAGE_RUNS:-10} cargo test --locked --test process damage::sectors -- --nocapture --test-threads 1
+  draw_seed
+  DAMAGE_SEED=$SEED DAMAGE_RUNS=${DAMAGE_RUNS:-10} cargo test --locked --test process damage::sectors -- --nocapture --test-threads 1
 }

@@ -63,7 +63,8 @@ fn damage(cluster: &Cluster, seed: u64) -> BTreeMap<PathBuf, u64> {
 }
 
 fn heal(state: &str, signal: Option<&str>) {
-    for seed in 0..runs().unwrap_or(1) {
+    let first: u64 = std::env::var("DAMAGE_SEED").map_or(0, |seed| seed.parse().expect("DAMAGE_SEED is a number"));
+    for seed in first..first + runs().unwrap_or(1) {
         let mut cluster = Cluster::start(&format!("{state}-{seed}"), 3, EAGER_SCRUBBER);
         cluster.fill("keys");
         cluster.compact("keys");
