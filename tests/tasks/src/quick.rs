@@ -37,9 +37,9 @@ pub fn run(arguments: &[&str]) -> Result<ExitCode, String> {
     }
     let workspace = manifest("")?;
     let folders: BTreeSet<&str> = if named.is_empty() {
-        edited()?.iter().filter_map(|path| member_of(&workspace, path)).collect()
+        edited_members(&workspace)?
     } else {
-        named.iter().map(|path| named_member(&workspace, path)).collect::<Result<_, _>>()?
+        named.iter().map(|path| named_members(&workspace, path)).collect::<Result<Vec<_>, _>>()?.into_iter().flatten().collect()
     };
     if folders.is_empty() {
         return Err("No package has changed since the last commit. Name one, as in `cargo quick core/coordinator`.".into());
@@ -90,26 +90,50 @@ fn test_command(folder: &str) -> Result<Vec<String>, String> {
     Ok(words.into_iter().map(str::to_string).collect())
 }
 
-/// The files that differ from the last commit, new ones too. No package tests its documents.
+/// The folders of the packages with edited files. Names the other edited files.
+fn edited_members(workspace: &str) -> Result<BTreeSet<&str>, String> {
+    let mut folders = BTreeSet::new();
+    for path in edited()? {
+        // The tests of a document are rarely in the package that has its folder.
+        match member_of(workspace, &path).filter(|_| path.extension().is_none_or(|extension| extension != "md")) {
+            Some(folder) => folders.extend([folder]),
+            None => println!("Not tested: {}. `cargo test` covers it.", path.display()),
+        }
+    }
+    Ok(folders)
+}
+
+/// The files that differ from the last commit, new ones too.
 fn edited() -> Result<Vec<PathBuf>, String> {
     let mut git = Command::new("git");
     git.args(["status", "--porcelain", "-z", "--no-renames", "--untracked-files=all"]).current_dir(root());
     let output = git.output().ok().filter(|output| output.status.success());
     let output = output.ok_or("Git can't list your edits. Name a package, as in `cargo quick core/coordinator`.")?;
-    let list = String::from_utf8_lossy(&output.stdout);
-    Ok(list.split('\0').filter_map(|entry| entry.get(3..)).filter(|path| !path.ends_with(".md")).map(PathBuf::from).collect())
+    Ok(String::from_utf8_lossy(&output.stdout).split('\0').filter_map(|entry| entry.get(3..)).map(PathBuf::from).collect())
 }
 
-fn named_member<'a>(workspace: &'a str, path: &str) -> Result<&'a str, String> {
+/// The package of a path. A folder of packages, such as `bin/sql`, means all of them.
+fn named_members<'a>(workspace: &'a str, path: &str) -> Result<Vec<&'a str>, String> {
     let real = |path: &Path| path.canonicalize().map_err(|why| format!("{}: {why}", path.display()));
-    let whole = real(Path::new(path)).map_err(|why| format!("{why}\nTo select tests by name, run `cargo quick -- {path}`."))?;
-    let inner = whole.strip_prefix(real(root())?).ok();
-    inner.and_then(|inner| member_of(workspace, inner)).ok_or_else(|| format!("{path} belongs to no package of Ottla"))
+    let advice = "Name a package by its folder, and tests after `--`, as in `cargo quick core/coordinator -- transaction`.";
+    let whole = real(Path::new(path)).map_err(|why| format!("{why}\n{advice}"))?;
+    let foreign = || format!("{path} belongs to no package of Ottla's workspace");
+    let inner = whole.strip_prefix(real(root())?).map_err(|_| foreign())?;
+    let inside: Vec<&str> = members(workspace).filter(|folder| Path::new(folder).starts_with(inner)).collect();
+    if inside.is_empty() || inside.iter().any(|folder| Path::new(folder) == inner) {
+        return member_of(workspace, inner).map(|folder| vec![folder]).ok_or_else(foreign);
+    }
+    Ok(inside)
 }
 
-/// The folder of the innermost package that has this path.
+/// The folder of the innermost package that has this path, if that package is in the workspace.
 fn member_of<'a>(workspace: &'a str, path: &Path) -> Option<&'a str> {
-    quoted(workspace, "members = [", ']').filter(|folder| path.starts_with(folder)).max_by_key(|folder| folder.len())
+    let package = path.ancestors().find(|folder| root().join(folder).join("Cargo.toml").exists())?;
+    members(workspace).find(|folder| Path::new(folder) == package)
+}
+
+fn members(workspace: &str) -> impl Iterator<Item = &str> {
+    quoted(workspace, "members = [", ']')
 }
 
 fn manifest(folder: &str) -> Result<String, String> {

@@ -20,6 +20,15 @@ fn a_package_with_deliberate_bugs_is_tested_with_them() {
 }
 
 #[test]
+fn a_folder_of_packages_selects_all_of_them() {
+    let (_, text) = quick(&["../../bin/sql"]);
+    assert!(
+        text.contains("-p ottla-sql-cli\n") && text.contains("-p ottla-sql-tester\n") && !text.contains("-p ottla\n"),
+        "{text}"
+    );
+}
+
+#[test]
 fn the_protocol_is_tested_where_its_tests_are() {
     assert_eq!(quick(&["../../core/protocol"]).1, "cargo test --profile edit -p ottla-tests --test codec\n");
 }
@@ -32,9 +41,12 @@ fn simulations_are_left_out_and_named() {
 
 #[test]
 fn a_path_without_a_package_is_no_success() {
-    for (path, cause) in
-        [("../../README.md", "belongs to no package"), ("torn", "cargo quick -- torn"), ("--all", "unknown option")]
-    {
+    for (path, cause) in [
+        ("../../README.md", "belongs to no package"),
+        ("../fuzz", "belongs to no package"),
+        ("torn", "tests after `--`"),
+        ("--all", "unknown option"),
+    ] {
         let (code, text) = quick(&[path]);
         assert!(code == Some(2) && text.contains(cause), "{path}: {text}");
     }
