@@ -66,7 +66,7 @@ def node():
 def rust():
     catalogue.rust("rdkafka")()
     homes = {name + "_HOME": os.environ.get(name + "_HOME", os.path.expanduser("~/." + name.lower())) for name in ("CARGO", "RUSTUP")}
-    return dict(homes, CARGO_TARGET_DIR=os.path.join(BUILD, "clients", "rust"), CARGO_NET_OFFLINE="true")
+    return dict(homes, CARGO_TARGET_DIR=os.path.join(BUILD, "clients", "rust"), CARGO_NET_OFFLINE="true", **catalogue.QUICK_C)
 
 
 def simulator():

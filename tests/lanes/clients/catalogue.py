@@ -14,6 +14,8 @@ import threading
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(HERE)))
 BUILD = os.path.join(os.path.abspath(os.environ.get("CARGO_TARGET_DIR", os.path.join(ROOT, "target"))), "ci")
+# The Rust clients compile librdkafka. Optimising it takes minutes, and the lanes send few records.
+QUICK_C = {"CFLAGS": "-O0 -g0", "CXXFLAGS": "-O0 -g0"}
 
 
 class Missing(Exception):
@@ -24,7 +26,7 @@ def run(what, argv, cwd=None, **environment):
     """A step of an installation: quiet when it works, its last words are the reason when it doesn't."""
     try:
         out = subprocess.run(argv, cwd=cwd, env=dict(os.environ, **environment), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                             stderr=subprocess.STDOUT, text=True, errors="replace", timeout=900)
+                             stderr=subprocess.STDOUT, text=True, errors="replace", timeout=1800)
     except (OSError, subprocess.TimeoutExpired) as e:
         raise Missing("%s: %s" % (what, e))
     if out.returncode != 0:
@@ -164,7 +166,7 @@ def rust(program):
         if subprocess.run(["pkg-config", "--exists", "openssl"]).returncode != 0:
             raise Missing("librdkafka needs OpenSSL's headers for TLS: install libssl-dev")
         source, target = os.path.join(HERE, "rust"), os.path.join(BUILD, "clients", "rust")
-        run("cargo build", ["cargo", "build", "--release", "--locked", "--bin", program], cwd=source, CARGO_TARGET_DIR=target)
+        run("cargo build", ["cargo", "build", "--release", "--locked", "--bin", program], cwd=source, CARGO_TARGET_DIR=target, **QUICK_C)
         return [os.path.join(target, "release", program)]
     return install
 
