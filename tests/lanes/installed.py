@@ -8,6 +8,7 @@ so that the next run finds the libraries compiled. Do not name the checkout's ow
 """
 import os
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -46,6 +47,9 @@ def lane() -> None:
     [toolchain] = re.findall(r'channel = "(.*)"', Path(ROOT, "rust-toolchain.toml").read_text())
     with tempfile.TemporaryDirectory(prefix="ottla-lane-") as folder:
         target = os.path.abspath(sys.argv[1]) if sys.argv[1:] else f"{folder}/target"
+        # Cargo assumes that its git checkouts never change, and would install the program of an earlier commit.
+        for fingerprint in Path(target).glob("release/.fingerprint/ottla-*"):
+            shutil.rmtree(fingerprint)
         # Several packages have programs, so the command must name one.
         call("env", "-C", folder, f"RUSTUP_TOOLCHAIN={toolchain}", "cargo", "install", "--locked", "--git", Path(ROOT).as_uri(), "--rev", commit,
              "--root", folder, "--target-dir", target, "ottla", seconds=3600)
