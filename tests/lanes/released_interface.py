@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Prints the commands, flags, HTTP routes, settings and metrics of a release, from its binary and its commit.
 
-    released_interface.py BINARY f5d4bc80 > tests/golden/released.tsv
+    released_interface.py BINARY 9ff52b19 > tests/golden/released.tsv
 
 `bin/src/released_tests.rs` and `bin/tests/reference/released.rs` check that this build still has them all.
 """
