@@ -11,9 +11,19 @@ VENV=$TARGET/ci/venv
 # The lanes of each change share two builds: the release binary, and that of `cargo test`. Any other choice of packages has other
 # features, and would compile the core again.
 step_binary() { cargo build --release --locked -p ottla; }
-step_tests() { cargo test --locked -q --no-run; }
+step_tests() { cargo test --locked -q --no-run && aliases_compile_nothing; }
 # Without `-p`, its libraries are those of `cargo test`, which does not link this program.
 step_nemesis() { cargo build --locked -q --profile test --bin jepsen; }
+
+# `cargo sim`, `cargo check-all` and `cargo fix-all` choose these targets, and must find them built.
+aliases_compile_nothing() {
+  local choice again
+  for choice in "build --profile test --bin sim --test tasks" "test --no-run --test sentinel --test tidy" "test --no-run --test stories"; do
+    # shellcheck disable=SC2086 # several words
+    again=$(cargo $choice --locked -q --message-format json | sed -n '/"fresh":false/s/.*"package_id":"\([^"]*\)".*/\1/p')
+    [ -z "$again" ] || { echo "after \`cargo test\`, \`cargo $choice\` compiled again: $again"; return 1; }
+  done
+}
 
 # CI_STEPS_DONE names the steps of this run that have passed. Cargo would say the same, but only when no other build has its lock.
 need_step() { [[ " ${CI_STEPS_DONE:-} " = *" $1 "* ]] || "step_$1"; }

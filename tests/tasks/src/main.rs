@@ -1,7 +1,7 @@
 //! The program behind the aliases of `.cargo/config.toml`: `cargo quick`, `cargo sim`, `cargo check-all` and `cargo fix-all`.
 //!
 //! It only calls cargo. Each choice of packages with `-p` turns on other features of the dependencies, and cargo then compiles
-//! everything again. So `sim` and `checks` select targets by their names, and use the profile of `cargo test`.
+//! everything again. So `sim` and `checks` select targets by their names, and use the build of `cargo test`.
 
 #![forbid(unsafe_code)]
 

@@ -1,4 +1,4 @@
-//! `cargo sim` runs the simulator with the profile of `cargo test`, and builds it first if it is missing or outdated.
+//! `cargo sim` runs the simulator that `cargo test` builds, and builds it first if it is missing or outdated.
 
 use std::process::{Command, ExitCode};
 
