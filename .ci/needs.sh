@@ -18,10 +18,11 @@ step_nemesis() { cargo build --locked -q --profile test --bin jepsen; }
 # `cargo sim`, `cargo check-all` and `cargo fix-all` choose these targets, and must find them built.
 aliases_compile_nothing() {
   local choice again
-  for choice in "build --profile test --bin sim --test tasks" "test --no-run --test sentinel --test tidy" "test --no-run --test stories"; do
+  for choice in "build --profile test --bin sim --test tasks" "test --no-run --test sentinel --test tidy" \
+    "test --no-run --test "{stories,book,process}; do
     # shellcheck disable=SC2086 # several words
-    again=$(cargo $choice --locked -q --message-format json | sed -n '/"fresh":false/s/.*"package_id":"\([^"]*\)".*/\1/p')
-    [ -z "$again" ] || { echo "after \`cargo test\`, \`cargo $choice\` compiled again: $again"; return 1; }
+    again=$(cargo $choice --locked -q --message-format json | sed -n '/"fresh":false/s/.*"package_id":"\([^"]*\)".*/\1/p') || return
+    [ -z "$again" ] || { echo "after \`cargo test\`, \`cargo $choice\` compiled again, or a file was saved meanwhile: $again"; return 1; }
   done
 }
 
