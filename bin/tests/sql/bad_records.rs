@@ -1,4 +1,4 @@
-//! The three strategies for a record that a query can't decode.
+//! The three strategies for a record that a query can't decode, and the answers of a query that has failed.
 
 use super::{Api, eventually, refused, start};
 use crate::broker::ottla;
@@ -25,6 +25,29 @@ fn a_query_skips_and_counts_a_bad_record_or_stops_before_it() {
     api.run("SET 'ottla.bad.records'='skip'; CREATE OR REPLACE STREAM strict AS SELECT * FROM numbers;");
     api.await_rows("SELECT * FROM strict;", json!([[1], [3]]));
     assert_eq!(api.explain(&strict)["state"], "RUNNING");
+}
+
+#[test]
+fn a_pull_query_answers_with_the_failure_of_its_query_or_of_one_upstream() {
+    let (_broker, server) = start("sql-failed-pull", &[]);
+    let api = &server.api;
+    api.run("CREATE STREAM pay (k STRING KEY, m DECIMAL(4, 2)) WITH (KAFKA_TOPIC='pay', VALUE_FORMAT='JSON', PARTITIONS=1);");
+    let id = api.create("CREATE TABLE sums AS SELECT k, SUM(m) AS total FROM pay GROUP BY k;");
+    api.run("CREATE TABLE middle AS SELECT * FROM sums; CREATE TABLE copy AS SELECT * FROM middle;");
+    api.run("CREATE TABLE counts AS SELECT k, COUNT(*) FROM pay GROUP BY k; INSERT INTO pay VALUES ('a', 60.00);");
+    api.await_rows("SELECT k FROM copy;", json!([["a"]]));
+    api.run("INSERT INTO pay VALUES ('a', 60.00); INSERT INTO pay VALUES ('b', 1.00);");
+    eventually("ERROR", || api.explain(&id)["state"].take());
+    let cause = api.explain(&id)["queryErrors"][0]["errorMessage"].take();
+    let failure = format!("The query {id} is in the state ERROR: {}", cause.as_str().expect("a cause"));
+    for query in ["SELECT * FROM sums;", "SELECT * FROM sums WHERE k = 'b';", "SELECT * FROM copy;"] {
+        refused(&api.select(query), 50300, &failure);
+    }
+    let shell = ottla().args(["sql", "--server", &server.url, "-e", "SELECT * FROM sums;"]).output().expect("it was built");
+    assert!(shell.status.code() == Some(1) && String::from_utf8_lossy(&shell.stderr).contains(&id), "{shell:?}");
+    api.await_rows("SELECT * FROM counts;", json!([["a", 2], ["b", 1]]));
+    api.run(&format!("PAUSE {id};"));
+    api.await_rows("SELECT k FROM sums;", json!([["a"]]));
 }
 
 #[test]

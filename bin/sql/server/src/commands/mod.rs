@@ -10,6 +10,7 @@
 mod election;
 mod entry;
 mod follower;
+mod lineage;
 mod metastore;
 mod writer;
 

@@ -66,16 +66,21 @@ fn running(session: &Session, id: &str, state: &str) -> Value {
     json!({ "id": id, "state": state, "ksqlHostQueryStatus": { session.service.advertised.address.to_string(): state } })
 }
 
-/// The text of an error may quote a record, so it needs the right to read.
+impl Session {
+    /// The text of a query's error may quote a record, so it needs the right to read.
+    pub fn readable_error<'a>(&self, deployed: &Deployed, message: &'a str) -> &'a str {
+        match self.user.require(Operation::Read, deployed.inputs()) {
+            Ok(()) => message,
+            Err(_) => "Only a user who may read the query's inputs can see this error.",
+        }
+    }
+}
+
 fn errors(session: &Session, deployed: &Deployed, report: &Report) -> Value {
     let stopped = report.error.iter().map(|(message, time)| (message, *time, "UNKNOWN"));
     let waiting = report.status.problem.iter().filter(|_| report.error.is_none()).map(|message| (message, now_ms(), "SYSTEM"));
     Value::from_iter(stopped.chain(waiting).map(|(message, time, kind)| {
-        let message = match session.user.require(Operation::Read, deployed.inputs()) {
-            Ok(()) => message,
-            Err(_) => "Only a user who may read the query's inputs can see this error.",
-        };
-        json!({ "errorMessage": message, "timestamp": time, "type": kind })
+        json!({ "errorMessage": session.readable_error(deployed, message), "timestamp": time, "type": kind })
     }))
 }
 

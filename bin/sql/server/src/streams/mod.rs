@@ -3,6 +3,7 @@
 //! Each has its own thread and its own connections to the brokers. It holds no lock and no snapshot while it waits for its
 //! reader. So a reader that stalls delays only its own query.
 
+mod freshness;
 mod inserts;
 mod outlet;
 mod print;

@@ -1,7 +1,7 @@
 //! Runs `SELECT`. A push query reads topics with the user's own login. A pull query reads the committed state of a table.
 
-use super::Outlet;
 use super::rows::Rows;
+use super::{Outlet, freshness};
 use crate::commands::Metastore;
 use crate::error::{ApiError, Code};
 use crate::queries::seed;
@@ -54,12 +54,16 @@ pub fn pull(session: &Session, metastore: &Metastore, mut pull: Pull, outlet: &m
     session.user.require(Operation::Read, [&pull.table.topic])?;
     let _place = session.service.transients.admit_pull()?;
     outlet.release_permit();
-    let runner = metastore.query(&pull.query_id).and_then(|deployed| deployed.runner());
-    let store = metastore.store_name(&runner.ok_or_else(|| Code::BadStatement.error("No query keeps the state of this table."))?);
+    let unkept = || Code::BadStatement.error("No query keeps the state of this table.");
+    let keeper = metastore.query(&pull.query_id).ok_or_else(unkept)?;
+    let store = metastore.store_name(&keeper.runner().ok_or_else(unkept)?);
+    let table = pull.table.clone();
+    let check = || freshness::require_running(session, metastore, &keeper, &table.name);
+    check()?;
     let (columns, key_columns) = (pull.columns.clone(), pull.key_columns.clone());
     let mut rows = Rows { outlet, query_id: None, columns: &columns, key_columns: &key_columns, warning: None };
     while !rows.outlet.is_over() {
-        let mut state = snapshot(session, &store, &pull.query_id)?;
+        let mut state = snapshot(session, &store, &pull.query_id, check)?;
         let Some(page) = pull.next_page(&mut state, now_ms()).map_err(|failure| Code::Internal.error(failure))? else { break };
         // The store can't reuse space while a snapshot lasts, and the reader may be slow.
         drop(state);
@@ -69,11 +73,16 @@ pub fn pull(session: &Session, metastore: &Metastore, mut pull: Pull, outlet: &m
     Ok(())
 }
 
-fn snapshot(session: &Session, store: &str, query_id: &str) -> Result<Snapshot, ApiError> {
+fn snapshot(
+    session: &Session,
+    store: &str,
+    query_id: &str,
+    check: impl Fn() -> Result<(), ApiError>,
+) -> Result<Snapshot, ApiError> {
     let mut found = None;
     poll_until(RESTORE_WAIT, || {
         found = session.service.queries.stores.snapshot(store).map_err(|why| Code::Unavailable.error(why))?;
-        Ok::<_, ApiError>(found.is_some())
+        if found.is_some() { Ok(true) } else { check().map(|()| false) }
     })?;
     found.ok_or_else(|| {
         Code::Unavailable.error(format!("The server is restoring the table. Try again, or see EXPLAIN {query_id}."))
