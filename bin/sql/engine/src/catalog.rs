@@ -19,6 +19,7 @@ pub struct Catalog {
     types: BTreeMap<String, SqlType>,
     queries: BTreeMap<String, Arc<PersistentQuery>>,
     query_number_last: u64,
+    pub(crate) built_in: Option<Arc<Source>>,
 }
 
 /// A query that runs until a statement terminates it.
@@ -74,7 +75,7 @@ impl Catalog {
 
     /// The stream or table that a statement names, or an error with a hint.
     pub fn find_source(&self, name: &Name) -> Result<&Arc<Source>, Error> {
-        self.source(name).ok_or_else(|| {
+        self.source(name).or(self.built_in.as_ref().filter(|source| source.name == name.as_str())).ok_or_else(|| {
             let error = name.error(format!("{name} does not exist."));
             match self.sources.keys().find(|known| known.eq_ignore_ascii_case(name)) {
                 Some(known) => error.with_hint(format!("Did you mean {}? Only a quoted name keeps its case.", quote_name(known))),

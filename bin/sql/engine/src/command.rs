@@ -8,6 +8,8 @@
 //!   "schemas": { SUBJECT: [[COLUMN, SQL TYPE]] } }
 //! ```
 //!
+//! A command that reads the built-in stream also has `"built_in": "CREATE SOURCE STREAM …;"`.
+//!
 //! The version also fixes the plan of the statement and the layout of its state. A build that changes either of them must do so
 //! only for a higher version. A replay must not refuse a statement that an earlier build has accepted.
 
@@ -51,6 +53,8 @@ pub struct Command {
     pub properties: Properties,
     topics: BTreeMap<String, Option<TopicFacts>>,
     schemas: BTreeMap<String, Vec<(String, String)>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) built_in: Option<String>,
 }
 
 impl Command {
@@ -74,7 +78,8 @@ pub(crate) struct Resolver<'a> {
 impl<'a> Resolver<'a> {
     pub fn live(statement: &str, properties: &Properties, cluster: &'a mut dyn Facts) -> Self {
         let (topics, schemas) = Default::default();
-        let command = Command { version: VERSION, statement: statement.into(), properties: properties.clone(), topics, schemas };
+        let (statement, properties) = (statement.into(), properties.clone());
+        let command = Command { version: VERSION, statement, properties, topics, schemas, built_in: None };
         Self { command, cluster: Some(cluster) }
     }
 

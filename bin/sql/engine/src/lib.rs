@@ -6,6 +6,7 @@
 //! | `statement` | checks a statement, and lists the topics and schemas that it needs |
 //! | `select`, `plan` | turns a `SELECT` into a tree of typed steps |
 //! | `run` | takes records through those steps |
+//! | `incident` | the rows that a query skips or can't compute |
 //! | `state` | the key-value interface, and the bytes behind it |
 //! | `pull`, `insert` | pull queries and `INSERT … VALUES` |
 //!
@@ -16,6 +17,8 @@
 mod catalog;
 mod command;
 mod failure;
+#[doc(hidden)]
+pub mod incident;
 mod insert;
 pub mod limits;
 mod plan;

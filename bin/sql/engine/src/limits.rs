@@ -35,3 +35,6 @@ pub const LOOKUP_KEYS_MAX: usize = 10_000;
 
 /// Bytes that a step computes or copies for one row. Further columns fail, and so are null. A larger group stops its query.
 pub const ROW_BYTES_MAX: usize = 16 << 20;
+
+/// Bytes of the cause, of the column and of the record in an entry of the processing log. The rest is cut off.
+pub const INCIDENT_TEXT_BYTES_MAX: usize = 4_096;

@@ -2,6 +2,8 @@
 
 use ottla_sql_language::Value;
 
+use crate::incident::Incident;
+
 /// The key and the value of a record's header.
 pub type Header<'a> = (&'a [u8], Option<&'a [u8]>);
 
@@ -71,6 +73,10 @@ pub trait Output {
 
     /// Takes a line for the log, such as the reason why an expression failed. Each record can cause one.
     fn warning(&mut self, _message: &str) {}
+
+    /// Takes a skipped or failed row, with the key or value that has caused it.
+    #[doc(hidden)]
+    fn incident(&mut self, _incident: Incident, _record: Option<&[u8]>) {}
 }
 
 /// The partition that Kafka's Java producer chooses.

@@ -41,6 +41,8 @@ pub use format::{Format, Nullable, Part, parse_delimiter};
 pub use ottla_formats::SchemaType;
 pub use ottla_sql_language::Column;
 pub use reader::Reader;
+#[doc(hidden)]
+pub use registry::Gate;
 pub use registry::{MemoryRegistry, NoRegistry, Reference, Registry, Schema};
 pub use subject::{infer_columns, schema_to_register};
 pub use writer::Writer;

@@ -14,6 +14,19 @@ pub trait Registry: Send + Sync {
 
     /// Registers a schema unless the subject has it, and gives its id. A refusal is [`Error::Invalid`].
     fn register(&self, subject: &str, schema: &Schema) -> Result<i32, Error>;
+
+    /// The gate that the values of a topic must pass before a format reads them.
+    #[doc(hidden)]
+    fn gate(&self, _topic: &str) -> Option<std::sync::Arc<dyn Gate>> {
+        None
+    }
+}
+
+/// Decides which records of a topic a query sees. A call may block.
+#[doc(hidden)]
+pub trait Gate: Send + Sync {
+    /// The value for the format, or `None` if the query must pass over the record.
+    fn open(&self, value: &[u8]) -> Result<Option<Vec<u8>>, Error>;
 }
 
 /// A schema as the registry stores it.

@@ -5,12 +5,14 @@
 //! a table's row that was written before it, only because its broker answered first.
 
 use crate::interruption::Interruption;
+use crate::limits::INCIDENTS_BYTES_MAX;
 use crate::queue::{Head, Queue};
 use crate::status::{Warnings, distance};
 use crate::topics::Topics;
 use ottla_client_core::fetch::Fetched;
 use ottla_client_core::offsets::{Committed, EARLIEST};
 use ottla_client_core::{Exchange, OutOfRange, Reader, TopicPartition};
+use ottla_sql_engine::incident::{Incident, Kind, Place};
 use ottla_sql_engine::{InputRecord, Plan, Query};
 use std::cmp::Reverse;
 use std::collections::binary_heap::PeekMut;
@@ -151,7 +153,12 @@ impl Inputs {
         }
         if found > expected && expected >= 0 {
             self.expired_offsets = self.expired_offsets.saturating_add(distance(expected, found));
-            warnings.add(&format!("{at}: offsets {expected} to {} were deleted before the query read them", found - 1));
+            let cause = format!("{at}: offsets {expected} to {} were deleted before the query read them", found - 1);
+            warnings.add(&cause);
+            let place = Some(Place { input: partition.input, partition: at.partition.unsigned_abs(), offset: expected });
+            warnings
+                .incidents
+                .add(Incident { place, ..Incident::new(Kind::ExpiredRecords, "SOURCE", cause) }, INCIDENTS_BYTES_MAX);
         }
         if partition.offset_first < 0 {
             partition.offset_first = found;

@@ -11,3 +11,5 @@ pub const PUSH_STATE_BYTES_MAX: usize = 32 * 1024 * 1024;
 pub const WARNINGS_MAX: usize = 16;
 /// Bytes of a warning, and of the error in a dead letter. Longer texts are truncated.
 pub const MESSAGE_BYTES_MAX: usize = 1024;
+/// Bytes of the skipped and failed rows of one transaction, which wait for the processing log. Further ones are only counted.
+pub const INCIDENTS_BYTES_MAX: usize = 2 * 1024 * 1024;

@@ -4,13 +4,14 @@ use crate::dead_letter::{self, BadRecord};
 use crate::interruption::Interruption;
 use crate::limits::UNSENT_BYTES_MAX;
 use crate::pending::ENTRY_BYTES;
-use crate::settings::Job;
+use crate::settings::{BadRecords, Job};
 use crate::sort_key::SortKey;
 use crate::status::{Counters, Warnings};
 use crate::topics::Topics;
 use ottla_base::protocol::Text;
 use ottla_base::record::Draft;
 use ottla_client_core::{Failure, Producer, TopicPartition};
+use ottla_sql_engine::incident::{Incident, Incidents, Kind};
 use ottla_sql_engine::{Output, OutputRecord, SourceKind};
 use std::collections::BTreeMap;
 
@@ -35,6 +36,9 @@ pub(crate) struct Outputs {
     /// Whether the producer has a full batch.
     pub(crate) is_flush_due: bool,
     pub(crate) counters: Counters,
+    pub(crate) incidents: Incidents,
+    pub(crate) incident_bytes_max: usize,
+    stops_at_bad_record: bool,
     /// The engine's interface can't return a failure, so it waits here.
     failure: Option<Failure>,
 }
@@ -53,6 +57,7 @@ impl Outputs {
             sink: job.sink_topic().unwrap_or_default(),
             dead_letters: job.dead_letter_topic().map(|topic| (topic.clone(), topics.info(&topic).partitions.max(1))),
             merges_updates: is_table && job.settings.merges_updates,
+            stops_at_bad_record: job.settings.bad_records == BadRecords::Stop,
             ..Outputs::default()
         }
     }
@@ -126,6 +131,14 @@ impl Output for Sink<'_> {
 
     fn warning(&mut self, message: &str) {
         self.warnings.add(message);
+    }
+
+    fn incident(&mut self, mut incident: Incident, record: Option<&[u8]>) {
+        incident.stops |= self.outputs.stops_at_bad_record && matches!(incident.kind, Kind::BadRecord(_) | Kind::BadTimestamp);
+        let incident = incident.quoting(record.filter(|_| self.warnings.quotes_records));
+        // An aborted transaction comes again, and so do its rows.
+        let list = if incident.stops { &mut self.warnings.incidents } else { &mut self.outputs.incidents };
+        list.add(incident, self.outputs.incident_bytes_max);
     }
 }
 

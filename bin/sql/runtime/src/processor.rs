@@ -6,6 +6,7 @@
 use crate::changelog::{Checkpoint, Position};
 use crate::inputs::Inputs;
 use crate::interruption::Interruption;
+use crate::limits::INCIDENTS_BYTES_MAX;
 use crate::mutant::Mutant;
 use crate::origin::{Origin, has_bad_rows};
 use crate::outputs::Outputs;
@@ -62,6 +63,7 @@ impl Processor {
     /// Does a bounded piece of work.
     pub(crate) fn step(&mut self, host: &mut Host<'_>, job: &mut Job, topics: &Topics) -> Result<(), Interruption> {
         let quarter = host.store.buffer_bytes() / 4;
+        self.transaction.outputs.incident_bytes_max = quarter.min(INCIDENTS_BYTES_MAX);
         self.inputs.fetch(host.exchange, &mut self.query, quarter, host.warnings)?;
         if !self.is_committing {
             self.flush(host, job, quarter)?;
@@ -217,6 +219,7 @@ impl Processor {
             commits: 1,
             ..own
         };
+        host.warnings.incidents.append(std::mem::take(&mut self.transaction.outputs.incidents), INCIDENTS_BYTES_MAX);
         if own.records_in > 0 {
             host.status.problem = None;
         }

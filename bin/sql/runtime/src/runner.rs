@@ -16,6 +16,7 @@ use crate::store::{Host, Store};
 use crate::topics::Topics;
 use ottla_client_core::{Exchange, TopicPartition};
 use ottla_sql_engine::Plan;
+use ottla_sql_engine::incident::Incidents;
 use ottla_sql_formats::Registry;
 use std::sync::Arc;
 use std::task::{Poll, ready};
@@ -159,6 +160,18 @@ impl<S: Store> Runner<S> {
     /// The lines for the log since the last call. They may contain text from records.
     pub fn take_warnings(&mut self) -> Vec<String> {
         self.warnings.take()
+    }
+
+    /// The skipped and failed rows since the last call. A row comes after its commit, unless the query has stopped at it.
+    #[doc(hidden)]
+    pub fn take_incidents(&mut self) -> Incidents {
+        std::mem::take(&mut self.warnings.incidents)
+    }
+
+    /// Decides whether those rows have the bytes of their records.
+    #[doc(hidden)]
+    pub fn quote_records(&mut self, quotes: bool) {
+        self.warnings.quotes_records = quotes;
     }
 
     fn begin_stop(&mut self, exchange: &mut Exchange) {

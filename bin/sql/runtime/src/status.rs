@@ -1,6 +1,7 @@
 //! [`Status`]: the phase, the lag and the counters of a query, for `SHOW QUERIES` and for metrics.
 
 use crate::limits::{MESSAGE_BYTES_MAX, WARNINGS_MAX};
+use ottla_sql_engine::incident::Incidents;
 use std::ops::AddAssign;
 
 /// The present work of a runner.
@@ -78,19 +79,24 @@ impl AddAssign for Counters {
     }
 }
 
-/// Lines for the host's log.
+/// Lines for the host's log, and rows for its processing log.
 #[derive(Default, Debug)]
-pub(crate) struct Warnings(Vec<String>);
+pub(crate) struct Warnings {
+    lines: Vec<String>,
+    /// Those of committed transactions, and those at which the query has stopped.
+    pub(crate) incidents: Incidents,
+    pub(crate) quotes_records: bool,
+}
 
 impl Warnings {
     pub(crate) fn add(&mut self, message: &str) {
-        if self.0.len() < WARNINGS_MAX {
-            self.0.push(truncated(message).to_owned());
+        if self.lines.len() < WARNINGS_MAX {
+            self.lines.push(truncated(message).to_owned());
         }
     }
 
     pub(crate) fn take(&mut self) -> Vec<String> {
-        std::mem::take(&mut self.0)
+        std::mem::take(&mut self.lines)
     }
 }
 

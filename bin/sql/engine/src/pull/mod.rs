@@ -11,10 +11,11 @@ use ottla_sql_language::{Column, Context, Error, Value, quote_name};
 use crate::catalog::Catalog;
 use crate::command::{Properties, flag};
 use crate::failure::Failure;
+use crate::incident::{Incident, Incidents, Kind, columns_of, names};
 use crate::limits::PAGE_BYTES_MAX;
 use crate::plan::Plan;
 use crate::run::{Projection, Row};
-use crate::source::{Source, SourceField};
+use crate::source::{Source, SourceField, listed};
 use crate::state::StateRead;
 use lookup::Lookup;
 use scan::Scan;
@@ -37,6 +38,7 @@ pub struct Pull {
     unread: VecDeque<Row>,
     rows_left: usize,
     context: Option<Context>,
+    incidents: Incidents,
 }
 
 impl Pull {
@@ -67,6 +69,7 @@ impl Pull {
             scan: Scan::new(writer, lookup).map_err(|failure| Error::new(failure.to_string()))?,
             rows_left: plan.limit.and_then(|limit| limit.try_into().ok()).unwrap_or(usize::MAX),
             context: None,
+            incidents: Incidents::default(),
             projection: Projection::new(&plan),
             unread: VecDeque::new(),
             table,
@@ -89,22 +92,38 @@ impl Pull {
             && bytes < PAGE_BYTES_MAX
             && let Some(row) = self.unread.pop_front()
         {
-            let row = self.scan.complete(row, context);
-            let Some(mut values) = row.and_then(|row| filter(&self.plan, &self.table, &row, context)) else { continue };
-            self.projection.apply(&mut values, context);
+            let Some(row) = self.scan.complete(row, context) else { continue };
+            let mut report = |step, column, failure: ottla_sql_language::Failure| {
+                let cause = format!("{failure} The row has the key {}.", listed(&row.key));
+                self.incidents.add(Incident::new(Kind::FailedExpression, step, cause).in_column(column), PAGE_BYTES_MAX);
+            };
+            let (mut values, step) = (read(&self.plan, &self.table, &row), &self.plan.steps[1]);
+            if let Some(predicate) = step.operator.predicate() {
+                let holds = predicate.holds(&values, context);
+                if !holds.map_err(|why| report("FILTER", columns_of([predicate], &step.columns), why)).unwrap_or(false) {
+                    continue;
+                }
+            }
+            for (at, failure) in self.projection.apply(&mut values, context) {
+                report("PROJECT", names(self.columns.get(at)), failure);
+            }
             bytes += values.iter().map(Value::size_bytes).sum::<usize>();
             results.push(values);
         }
         self.rows_left -= results.len();
         Ok(Some(results))
     }
+
+    /// The expressions that have failed since the last call.
+    #[doc(hidden)]
+    pub fn take_incidents(&mut self) -> Incidents {
+        std::mem::take(&mut self.incidents)
+    }
 }
 
-/// The columns that the query reads, if the row passes `WHERE`.
-fn filter(plan: &Plan, table: &Source, row: &Row, context: &mut Context) -> Option<Vec<Value>> {
+/// The columns that the query reads.
+fn read(plan: &Plan, table: &Source, row: &Row) -> Vec<Value> {
     // A source table stores its header columns after its value columns.
     let stored = |field| if let SourceField::Header(at) = field { SourceField::Value(table.value.len() + at) } else { field };
-    let values: Vec<_> = plan.steps[0].operator.fields().iter().map(|field| row.field(stored(*field))).collect();
-    let matches = plan.steps[1].operator.predicate().is_none_or(|predicate| predicate.holds(&values, context).unwrap_or(false));
-    matches.then_some(values)
+    plan.steps[0].operator.fields().iter().map(|field| row.field(stored(*field))).collect()
 }

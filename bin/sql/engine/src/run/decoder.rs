@@ -3,7 +3,7 @@
 use std::mem::take;
 use std::sync::Arc;
 
-use ottla_sql_formats::{Part, Reader, Registry, window};
+use ottla_sql_formats::{Gate, Part, Reader, Registry, window};
 use ottla_sql_language::Value;
 use ottla_sql_language::ast::SourceKind;
 
@@ -11,8 +11,9 @@ use super::row::{Bounds, Row};
 use super::timestamp::TimestampReader;
 use super::turn::Counters;
 use crate::failure::Failure;
+use crate::incident::{Incident, Kind, column_in, names};
 use crate::plan::{JoinMethod, Operator, Plan};
-use crate::record::{Header, InputRecord, partition_of};
+use crate::record::{Header, InputRecord, Output, partition_of};
 use crate::source::{Source, SourceField};
 
 pub struct Decoder {
@@ -20,6 +21,7 @@ pub struct Decoder {
     pub input: usize,
     source: Arc<Source>,
     fields: Vec<SourceField>,
+    gate: Option<Arc<dyn Gate>>,
     key: Reader,
     value: Reader,
     timestamp: Option<TimestampReader>,
@@ -27,6 +29,8 @@ pub struct Decoder {
     is_joined_by_key: bool,
     /// The last record, with all columns of its value.
     decoded: Row,
+    /// What is wrong if the last record has failed.
+    fault: Kind,
 }
 
 impl Decoder {
@@ -48,12 +52,14 @@ impl Decoder {
                 input: *input,
                 source: source.clone(),
                 fields: fields.clone(),
+                gate: registry.gate(&source.topic),
                 key: reader(Part::Key)?,
                 value: reader(Part::Value)?.only(&used),
                 timestamp,
                 stops_at_bad_timestamp: plan.stops_at_bad_timestamp,
                 is_joined_by_key: matches!(consumer, Some(Operator::Join(join)) if join.method != JoinMethod::ForeignKey),
                 decoded: Row::default(),
+                fault: Kind::BadTimestamp,
             });
         }
         decoders.sort_by_key(|decoder| decoder.source.kind == SourceKind::Stream);
@@ -70,11 +76,33 @@ impl Decoder {
         if row.is_null && self.source.kind == SourceKind::Stream { 0 } else { row.timestamp }
     }
 
-    pub fn decode(&mut self, record: &InputRecord<'_>) -> Result<Row, Failure> {
-        self.read_key(record.key).map_err(|error| self.unreadable("key", error))?;
+    /// `None` for a record that the gate of its topic hides.
+    pub fn decode(&mut self, record: &InputRecord<'_>) -> Result<Option<Row>, Failure> {
+        let Some(gate) = &self.gate else { return self.read(record).map(Some) };
+        let value = gate.open(record.value.unwrap_or_default()).map_err(|error| self.unreadable(Part::Value, error))?;
+        value.map(|value| self.read(&InputRecord { value: Some(&value), ..*record })).transpose()
+    }
+
+    /// Reports the failure of the last call of [`Decoder::decode`], unless the record may still be good.
+    #[cold]
+    pub fn report(&self, failure: &Failure, record: &InputRecord<'_>, output: &mut dyn Output) {
+        let (Failure::BadRecord(cause) | Failure::Fatal(cause)) = failure else { return };
+        let column = if let Kind::BadRecord(part) = self.fault {
+            column_in(cause, self.source.part(part).1)
+        } else {
+            self.timestamp.as_ref().map(|reader| reader.name.clone())
+        };
+        let incident = Incident::new(self.fault, "SOURCE", cause).in_column(column);
+        let bytes = if self.fault == Kind::BadRecord(Part::Key) { record.key } else { record.value };
+        output.incident(Incident { place: Some(record.into()), stops: matches!(failure, Failure::Fatal(_)), ..incident }, bytes);
+    }
+
+    fn read(&mut self, record: &InputRecord<'_>) -> Result<Row, Failure> {
+        self.read_key(record.key).map_err(|error| self.unreadable(Part::Key, error))?;
         self.decoded.values.clear();
         let has_value = record.value.map_or(Ok(false), |bytes| self.value.read(bytes, &mut self.decoded.values));
-        self.decoded.is_null = !has_value.map_err(|error| self.unreadable("value", error))?;
+        self.decoded.is_null = !has_value.map_err(|error| self.unreadable(Part::Value, error))?;
+        self.fault = Kind::BadTimestamp;
         self.read_time(record.timestamp).map_err(if self.stops_at_bad_timestamp {
             Failure::Fatal
         } else {
@@ -94,14 +122,18 @@ impl Decoder {
     }
 
     /// Counts a null or misplaced key. Returns whether the row goes on.
-    pub fn admit(&self, record: &InputRecord<'_>, row: &Row, counters: &mut Counters) -> bool {
+    pub fn admit(&self, record: &InputRecord<'_>, row: &Row, counters: &mut Counters, output: &mut dyn Output) -> bool {
         if let Some(key) = record.key.filter(|_| self.is_joined_by_key)
             && let Ok((key, _)) = self.split_window(key)
         {
             counters.misplaced_keys += u64::from(partition_of(key, self.source.partitions) != record.partition);
         }
         let is_dropped = self.source.kind == SourceKind::Table && !row.has_key();
-        counters.null_keys += u64::from(is_dropped);
+        if is_dropped {
+            counters.null_keys += 1;
+            let incident = Incident::new(Kind::NullKey, "SOURCE", "The key is null.").in_column(names(&self.source.key));
+            output.incident(Incident { place: Some(record.into()), ..incident }, record.value);
+        }
         !is_dropped
     }
 
@@ -136,7 +168,8 @@ impl Decoder {
         }
     }
 
-    fn unreadable(&self, part: &str, error: ottla_sql_formats::Error) -> Failure {
+    fn unreadable(&mut self, part: Part, error: ottla_sql_formats::Error) -> Failure {
+        self.fault = Kind::BadRecord(part);
         Failure::of_format(error, |reason| Failure::BadRecord(format!("The {part} does not fit {}: {reason}", self.source.name)))
     }
 }

@@ -62,6 +62,7 @@ impl Pipeline {
     pub fn forward(&mut self, mut from: usize, mut row: Row, jobs: &mut Vec<Job>, turn: &mut Turn<'_>) -> Result<(), Failure> {
         loop {
             let Consumer { step, side, operator } = self.consumers[from];
+            turn.space.step = step;
             match &self.plan.steps[step].operator {
                 Operator::Filter { predicate } => {
                     row.is_null = row.is_null || !turn.holds(predicate, &row.values);
@@ -102,11 +103,17 @@ impl Pipeline {
     fn run_operator(&mut self, job: Job, jobs: &mut Vec<Job>, turn: &mut Turn<'_>) -> Result<(), Failure> {
         let operator = job.operator;
         let &(ref processor, step) = self.processors.get(usize::from(operator) - 1).ok_or_else(Failure::damaged_state)?;
+        let (before, timestamp) = (turn.space.counters, job.row.timestamp);
+        // The rows of an aggregate with `HAVING` are those of the step after it.
+        turn.space.step = step - usize::from(self.plan.steps[step].operator.predicate().is_some());
         match job.action {
             Action::Accept => processor.accept(job.side, job.row, turn)?,
             Action::Expand | Action::Close => processor.resume(job, turn)?,
             Action::Delete => delete(job, turn)?,
             Action::Emit => turn.emit(job.row),
+        }
+        if turn.space.counters != before {
+            turn.report_dropped(before, timestamp);
         }
         let mut rows = take(&mut turn.space.rows);
         // Headers and the projection can make each of these rows far larger than the operator knows.

@@ -26,16 +26,16 @@ impl Projection {
         Self { columns, spare: Vec::new() }
     }
 
-    /// Replaces `values` by the results. Returns the failures, each of which has left a null.
-    pub fn apply(&mut self, values: &mut Vec<Value>, context: &mut Context) -> Vec<Failure> {
+    /// Replaces `values` by the results. Returns the failures, each with the column in which it has left a null.
+    pub fn apply(&mut self, values: &mut Vec<Value>, context: &mut Context) -> Vec<(usize, Failure)> {
         let (mut failures, mut budget) = (Vec::new(), RowBudget::default());
         self.spare.clear();
-        self.spare.extend(self.columns.iter().map(|(expression, moved)| {
+        self.spare.extend(self.columns.iter().enumerate().map(|(at, (expression, moved))| {
             let result = match moved {
                 Some(column) => return take(&mut values[*column]),
                 None => budget.spend(|| expression.evaluate(values, context)),
             };
-            result.map_err(|failure| failures.push(failure)).unwrap_or_default()
+            result.map_err(|failure| failures.push((at, failure))).unwrap_or_default()
         }));
         swap(values, &mut self.spare);
         failures

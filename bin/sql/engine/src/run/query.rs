@@ -44,8 +44,8 @@ impl Query {
         Ok(Self {
             decoders: Decoder::all(&plan, registry)?,
             backlog: if plan.has_state() { Backlog::load(state)? } else { Backlog::default() },
-            pipeline: Pipeline::new(plan, registry)?,
-            space: Workspace::new(seed),
+            pipeline: Pipeline::new(plan.clone(), registry)?,
+            space: Workspace::new(plan, seed),
             heads: BTreeMap::new(),
             decoded: Vec::new(),
         })
@@ -66,25 +66,26 @@ impl Query {
         let Some(decoder) = decoder else { return record.timestamp };
         let head = self.heads.entry((decoder.step, record.partition)).or_default();
         if head.as_ref().is_none_or(|(offset, _)| *offset != record.offset) {
-            *head = decoder.decode(record).ok().map(|row| (record.offset, row));
+            *head = decoder.decode(record).ok().flatten().map(|row| (record.offset, row));
         }
         head.as_ref().map_or(0, |(_, row)| decoder.merge_time(row))
     }
 
     /// Takes a record, and does a bounded part of its work. A busy query first does all the work of the record before.
     pub fn process(&mut self, record: &InputRecord<'_>, context: &mut Context<'_>) -> Result<(), Failure> {
-        self.decode(record)?;
+        self.decode(record, context.output)?;
         while self.is_busy() {
             self.resume(context)?;
         }
-        let mut turn = turn(context, &mut self.space, record.headers);
+        self.space.place = Some(record.into());
+        let mut turn = Turn { record: record.value, ..turn(context, &mut self.space, record.headers) };
         let jobs = &mut self.backlog.jobs;
         for (step, row) in self.decoded.drain(..) {
-            self.pipeline.forward(step, row, jobs, &mut turn)?;
+            self.pipeline.forward(step, row, jobs, &mut turn).inspect_err(|failure| turn.report_stop(failure))?;
         }
         jobs.append(&mut turn.space.jobs);
         jobs.reverse();
-        self.pipeline.run(jobs, &mut turn)?;
+        self.pipeline.run(jobs, &mut turn).inspect_err(|failure| turn.report_stop(failure))?;
         if self.is_busy() {
             self.backlog.headers = record.headers.iter().map(|(key, value)| (key.to_vec(), value.map(<[u8]>::to_vec))).collect();
         }
@@ -99,7 +100,8 @@ impl Query {
     /// Does another bounded part of the last record's work.
     pub fn resume(&mut self, context: &mut Context<'_>) -> Result<(), Failure> {
         let headers: Vec<_> = self.backlog.headers.iter().map(|(key, value)| (key.as_slice(), value.as_deref())).collect();
-        self.pipeline.run(&mut self.backlog.jobs, &mut turn(context, &mut self.space, &headers))
+        let mut turn = turn(context, &mut self.space, &headers);
+        self.pipeline.run(&mut self.backlog.jobs, &mut turn).inspect_err(|failure| turn.report_stop(failure))
     }
 
     /// Writes the stream times and the unfinished work to the state. Call it before each commit.
@@ -119,17 +121,18 @@ impl Query {
     }
 
     /// Decodes the record for each source over its topic, before any of them changes the state.
-    fn decode(&mut self, record: &InputRecord<'_>) -> Result<(), Failure> {
+    fn decode(&mut self, record: &InputRecord<'_>, output: &mut dyn Output) -> Result<(), Failure> {
         self.decoded.clear();
         for decoder in self.decoders.iter_mut().filter(|decoder| decoder.input == record.input) {
-            let mut row = match self.heads.get_mut(&(decoder.step, record.partition)).and_then(Option::take) {
-                Some((offset, row)) if offset == record.offset => row,
-                _ => decoder.decode(record)?,
+            let row = match self.heads.get_mut(&(decoder.step, record.partition)).and_then(Option::take) {
+                Some((offset, row)) if offset == record.offset => Some(row),
+                _ => decoder.decode(record).inspect_err(|failure| decoder.report(failure, record, output))?,
             };
+            let Some(mut row) = row else { continue };
             if self.space.has_one_task {
                 row.task = 0;
             }
-            if decoder.admit(record, &row, &mut self.space.counters) {
+            if decoder.admit(record, &row, &mut self.space.counters, output) {
                 self.decoded.push((decoder.step, row));
             }
         }
@@ -139,5 +142,5 @@ impl Query {
 
 fn turn<'a>(context: &'a mut Context<'_>, space: &'a mut Workspace, headers: &'a [Header<'a>]) -> Turn<'a> {
     space.context.now_ms = context.now_ms;
-    Turn { state: context.state, output: context.output, headers, space, work: 0 }
+    Turn { state: context.state, output: context.output, headers, record: None, space, work: 0 }
 }

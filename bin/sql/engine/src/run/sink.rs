@@ -13,6 +13,7 @@ use super::row::Row;
 use super::timestamp::TimestampReader;
 use super::turn::Turn;
 use crate::failure::Failure;
+use crate::incident::{Kind, names};
 use crate::plan::Plan;
 use crate::record::ResultRow;
 
@@ -50,15 +51,19 @@ impl Sink {
 
     pub fn write(&mut self, mut row: Row, turn: &mut Turn<'_>) -> Result<(), Failure> {
         if !row.is_null {
-            for failure in self.projection.apply(&mut row.values, &mut turn.space.context) {
-                turn.report(failure);
+            for (at, failure) in self.projection.apply(&mut row.values, &mut turn.space.context) {
+                turn.report(Kind::FailedExpression, names(self.plan.columns().get(at)), failure);
             }
         }
         if let Some(reader) = &self.timestamp {
-            let time = reader.read(&row).map(Some);
-            let time = if self.plan.stops_at_bad_timestamp { time.map_err(Failure::Fatal)? } else { turn.or_default(time) };
-            let Some(time) = time else { return Ok(()) };
-            row.timestamp = time;
+            match reader.read(&row) {
+                Ok(time) => row.timestamp = time,
+                Err(why) if self.plan.stops_at_bad_timestamp => return Err(Failure::Fatal(why)),
+                Err(why) => {
+                    turn.report(Kind::BadResult, Some(reader.name.clone()), why);
+                    return Ok(());
+                }
+            }
         }
         if self.stores_rows || self.is_filtered_table {
             let values = row.present().map(|values| if self.stores_rows { values } else { &[] });

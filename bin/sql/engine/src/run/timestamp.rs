@@ -9,7 +9,7 @@ use crate::source::{Source, SourceField};
 #[derive(Debug)]
 pub struct TimestampReader {
     pub field: SourceField,
-    name: String,
+    pub name: String,
     pattern: Option<DatePattern>,
 }
 

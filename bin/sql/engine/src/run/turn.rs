@@ -1,14 +1,17 @@
 //! All that an operator can touch during one call of the query.
 
 use std::fmt::Display;
+use std::sync::Arc;
 
-use ottla_sql_language::{Context, Expr, Value};
+use ottla_sql_language::{Column, Context, Expr, Value};
 
 use super::backlog::Job;
 use super::clock::{Clock, Clocks};
 use super::row::{Row, Side};
 use super::row_budget::RowBudget;
 use crate::failure::Failure;
+use crate::incident::{Incident, Kind, Place, column_in, columns_of, names};
+use crate::plan::{Operator, Plan};
 use crate::record::{Header, Output, partition_of};
 use crate::state::State;
 use crate::state::codec::{Cursor, write_key, write_list, write_number};
@@ -48,6 +51,11 @@ pub struct Workspace {
     pub rows: Vec<Row>,
     /// The jobs that the running operator leaves, in their order.
     pub jobs: Vec<Job>,
+    /// The last record. After a restart, its unfinished work has none.
+    pub place: Option<Place>,
+    /// The running step.
+    pub step: usize,
+    plan: Arc<Plan>,
     buffer: Vec<u8>,
 }
 
@@ -55,15 +63,40 @@ pub struct Turn<'a> {
     pub state: &'a mut dyn State,
     pub output: &'a mut dyn Output,
     pub headers: &'a [Header<'a>],
+    /// The value of the record, during the first call for it.
+    pub record: Option<&'a [u8]>,
     pub space: &'a mut Workspace,
     /// The work so far, in the units of [`WORK_PER_CALL_MAX`](crate::limits::WORK_PER_CALL_MAX).
     pub work: usize,
 }
 
 impl Workspace {
-    pub fn new(seed: u64) -> Self {
+    pub fn new(plan: Arc<Plan>, seed: u64) -> Self {
         let (counters, clocks, rows, jobs, buffer) = Default::default();
-        Self { context: Context::new(0, seed), counters, clocks, has_one_task: false, rows, jobs, buffer }
+        Self {
+            context: Context::new(0, seed),
+            counters,
+            clocks,
+            has_one_task: false,
+            rows,
+            jobs,
+            place: None,
+            step: 0,
+            plan,
+            buffer,
+        }
+    }
+
+    /// The columns that the running step takes.
+    fn input(&self) -> &[Column] {
+        self.plan.steps[self.step].inputs.first().map_or(&[], |input| &self.plan.steps[*input].columns)
+    }
+
+    /// The columns from which the running step takes its key.
+    fn key_columns(&self) -> Option<String> {
+        let step = &self.plan.steps[self.step];
+        let Operator::Aggregate(aggregate) = &step.operator else { return names(&step.key) };
+        columns_of(&aggregate.group_by, self.input())
     }
 }
 
@@ -83,23 +116,28 @@ impl Turn<'_> {
     /// The value of an expression; null if it fails.
     pub fn evaluate(&mut self, expression: &Expr, row: &[Value], budget: &mut RowBudget) -> Value {
         let result = budget.spend(|| expression.evaluate(row, &mut self.space.context));
-        self.or_default(result)
+        let report = |failure| self.report(Kind::FailedExpression, columns_of([expression], self.space.input()), failure);
+        result.map_err(report).unwrap_or_default()
     }
 
     pub fn holds(&mut self, predicate: &Expr, row: &[Value]) -> bool {
-        let result = predicate.holds(row, &mut self.space.context);
-        self.or_default(result)
+        predicate.holds(row, &mut self.space.context).unwrap_or_else(|failure| {
+            // A filter has the columns of its input, and `HAVING` reads those of its aggregate.
+            let column = columns_of([predicate], &self.space.plan.steps[self.space.step].columns);
+            self.report(Kind::FailedExpression, column, failure);
+            false
+        })
     }
 
     pub fn or_default<T: Default>(&mut self, result: Result<T, impl Display>) -> T {
-        result.map_err(|failure| self.report(failure)).unwrap_or_default()
+        result.map_err(|failure| self.report(Kind::FailedExpression, self.arguments(), failure)).unwrap_or_default()
     }
 
     /// Stops the query if an aggregate function would give wrong results from now on.
     pub fn check(&mut self, result: Result<(), ottla_sql_language::Failure>) -> Result<(), Failure> {
         match result {
             Err(failure) if failure.is_fatal() => return Err(Failure::Fatal(failure.to_string())),
-            Err(failure) => self.report(failure),
+            Err(failure) => self.report(Kind::FailedExpression, self.arguments(), failure),
             Ok(()) => {}
         }
         Ok(())
@@ -107,9 +145,54 @@ impl Turn<'_> {
 
     /// Counts and logs the failure of an expression.
     #[cold]
-    pub fn report(&mut self, failure: impl Display) {
+    pub fn report(&mut self, kind: Kind, column: Option<String>, failure: impl Display) {
+        let cause = failure.to_string();
         self.space.counters.failed_expressions += 1;
-        self.output.warning(&failure.to_string());
+        self.output.warning(&cause);
+        self.output.incident(self.incident(kind, column, cause), self.record);
+    }
+
+    /// Reports the rows that the running operator has counted as dropped since `before`.
+    #[cold]
+    pub fn report_dropped(&mut self, before: Counters, timestamp: i64) {
+        for _ in before.null_keys..self.space.counters.null_keys {
+            self.output.incident(self.incident(Kind::NullKey, self.space.key_columns(), "The key is null."), self.record);
+        }
+        for _ in before.late_rows..self.space.counters.late_rows {
+            let cause = format!("The row has the time {timestamp}, and came after its window had closed.");
+            self.output.incident(self.incident(Kind::LateRow, None, cause), self.record);
+        }
+    }
+
+    /// Reports the row at which the query stops.
+    #[cold]
+    pub fn report_stop(&mut self, failure: &Failure) {
+        let Failure::Fatal(cause) = failure else { return };
+        let step = &self.space.plan.steps[self.space.step];
+        let incident = if matches!(step.operator, Operator::Project { .. }) {
+            self.incident(Kind::BadResult, column_in(cause, step.key.iter().chain(&step.columns)), cause)
+        } else {
+            self.incident(Kind::FailedQuery, self.arguments(), cause)
+        };
+        self.output.incident(Incident { stops: true, ..incident }, self.record);
+    }
+
+    fn incident(&self, kind: Kind, column: Option<String>, cause: impl ToString) -> Incident {
+        let step = self.space.plan.steps[self.space.step].operator.name();
+        Incident { place: self.space.place, ..Incident::new(kind, step, cause).in_column(column) }
+    }
+
+    /// The columns that the aggregate functions or the table functions of the running step read.
+    fn arguments(&self) -> Option<String> {
+        match &self.space.plan.steps[self.space.step].operator {
+            Operator::Aggregate(it) => columns_of(it.calls.iter().flat_map(|call| &call.arguments), self.space.input()),
+            Operator::FlatMap { calls } => columns_of(calls.iter().flat_map(|call| &call.arguments), self.space.input()),
+            Operator::Source { .. }
+            | Operator::Filter { .. }
+            | Operator::Rekey { .. }
+            | Operator::Join(_)
+            | Operator::Project { .. } => None,
+        }
     }
 
     /// The task for a key. A simple key goes where Kafka's Java producer puts it in the format `KAFKA`.

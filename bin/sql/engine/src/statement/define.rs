@@ -19,6 +19,10 @@ impl Planner<'_, '_> {
     pub(super) fn existing(&self, name: &Name) -> Result<Option<Arc<Source>>, Error> {
         let existing = self.catalog.source(name).cloned();
         if existing.is_none() {
+            if let Some(query) = self.catalog.readers(name).first() {
+                let error = name.error(format!("The query {} reads the built-in stream {name}.", query.id));
+                return Err(error.with_hint("Choose another name."));
+            }
             check_name(name)?;
             check_room(name, self.catalog.sources().len(), "streams and tables")?;
         }
@@ -37,6 +41,9 @@ impl Planner<'_, '_> {
 
     pub(super) fn source_of_kind(&self, kind: SourceKind, name: &Name) -> Result<&Arc<Source>, Error> {
         let source = self.catalog.find_source(name)?;
+        if self.catalog.is_built_in(name) {
+            return Err(name.error(format!("{name} is built in.")).with_hint("Only the server's settings change it."));
+        }
         if source.kind != kind {
             let hint = format!("Write {} in the place of {kind}.", source.kind);
             return Err(name.error(format!("{name} is a {}.", noun(source.kind))).with_hint(hint));

@@ -1,5 +1,6 @@
 //! Checks a statement against the catalog, and decides its effects. Planning changes nothing.
 
+mod built_in;
 mod change;
 mod create;
 mod create_as;
@@ -35,6 +36,14 @@ impl Catalog {
 
     /// Changes the catalog, for a new command or a stored one. After an error the catalog is as before.
     pub fn apply(&mut self, command: &Command) -> Result<Applied, Error> {
+        let stored = command.built_in.as_deref().map(built_in::declare).transpose()?;
+        let present = std::mem::replace(&mut self.built_in, stored);
+        let applied = self.replay(command);
+        self.built_in = present;
+        applied
+    }
+
+    fn replay(&mut self, command: &Command) -> Result<Applied, Error> {
         let mut planner = Planner { catalog: self, resolver: Resolver::replay(command)? };
         let Planned::Change(change) = planner.plan(&parse_statement(&command.statement)?)? else {
             return Ok(Applied { message: "The statement changes nothing.".into(), ..Applied::default() });

@@ -20,6 +20,10 @@ impl Planner<'_, '_> {
     /// A stream or table with the partitions that its topic has now.
     pub(super) fn current_source(&mut self, name: &Name) -> Result<Arc<Source>, Error> {
         let mut source = self.catalog.find_source(name)?.clone();
+        if self.catalog.is_built_in(name) {
+            self.resolver.command.built_in = Some(source.statement.clone());
+            return Ok(source);
+        }
         let Some(facts) = self.resolver.topic(&source.topic)? else {
             let message = format!("The topic '{}' of {name} does not exist.", source.topic);
             return Err(name.error(message).with_hint("Create the topic again."));
@@ -46,9 +50,11 @@ impl Planner<'_, '_> {
             source.partitions = facts.partitions;
             return Ok(None);
         }
-        let model =
-            plan.and_then(|plan| plan.sources().next()).map(|first| self.resolver.topic(&first.topic)).transpose()?.flatten();
-        source.partitions = partitions.or(model.map(|facts| facts.partitions)).ok_or_else(|| {
+        let first = plan.and_then(|plan| plan.sources().next());
+        // The user has no right to ask for the topic of the built-in stream.
+        let built_in = first.filter(|first| self.catalog.is_built_in(&first.name)).map(|first| first.partitions);
+        let model = first.filter(|_| built_in.is_none()).map(|first| self.resolver.topic(&first.topic)).transpose()?.flatten();
+        source.partitions = partitions.or(built_in).or(model.map(|facts| facts.partitions)).ok_or_else(|| {
             with.error("KAFKA_TOPIC", format!("The topic '{name}' does not exist."))
                 .with_hint("Add PARTITIONS=1 to WITH to create it. SHOW TOPICS lists the topics.")
         })?;

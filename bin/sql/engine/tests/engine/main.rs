@@ -2,6 +2,7 @@
 
 mod catalog;
 mod fan_out;
+mod incidents;
 mod joins;
 mod limits;
 mod models;
