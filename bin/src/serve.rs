@@ -265,6 +265,7 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), Failure> {
         journal.finish();
     })?;
     broker.0.set_scrub_rules(node.scrub);
+    broker.0.set_plain_users(crate::configuration::plain_passwords(&node).into_iter().map(|(name, _)| name));
     let handles = handles_max();
     let disk =
         Folders::start(folders.specs, &layout, inbox.clone(), (handles / HANDLES_FOR_FILES, node.disk_reserve), log.clone())

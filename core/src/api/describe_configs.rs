@@ -80,6 +80,9 @@ pub(super) fn allow(view: &View<'_>, operation: Operation, resource_type: i8, na
 type Described = Result<Vec<Configs>, (ErrorCode, String)>;
 
 fn describe(view: &View<'_>, request: &DescribeConfigsRequest, resource: &Resources) -> Described {
+    if let Some(answer) = super::rights::answer(view, resource) {
+        return answer.map_err(|refusal| (refusal.code, refusal.message));
+    }
     let name = resource.resource_name.as_str();
     allow(view, Operation::DescribeConfigs, resource.resource_type, name).map_err(|refusal| (refusal.code, refusal.message))?;
     let layers = view.layers();

@@ -37,6 +37,8 @@ pub type Need = (Operation, ResourceType);
 #[derive(Debug)]
 pub struct Gate {
     settings: Arc<SecuritySettings>,
+    /// The users of PLAIN, whom the controller does not know.
+    pub(crate) plain_users: crate::sorted::SortedSet<String>,
     /// A handler can't change the broker, but its questions leave traces here.
     memory: RefCell<Memory>,
 }
@@ -63,7 +65,7 @@ impl Gate {
     /// A gate without clients.
     #[must_use]
     pub fn new(settings: SecuritySettings) -> Gate {
-        Gate { settings: Arc::new(settings), memory: RefCell::default() }
+        Gate { settings: Arc::new(settings), plain_users: Default::default(), memory: RefCell::default() }
     }
 
     /// The settings.
@@ -115,6 +117,11 @@ impl View<'_> {
     #[must_use]
     pub fn has_authorizer(&self) -> bool {
         self.gate.settings.has_authorizer
+    }
+
+    /// The client's address.
+    pub(super) fn address(&self) -> Option<IpAddr> {
+        self.gate.memory.borrow().clients.get(&self.client?.0)?.address
     }
 
     /// The client, if it has authenticated.

@@ -109,6 +109,8 @@ pub(crate) mod questions;
 mod read_committed_tests;
 pub(crate) mod remove_raft_voter;
 pub(crate) mod renew_delegation_token;
+#[doc(hidden)]
+pub mod rights;
 pub(crate) mod sasl_authenticate;
 pub(crate) mod sasl_handshake;
 mod served;

@@ -30,6 +30,12 @@ impl Broker {
         self.local.gate.take_audit(now.monotonic)
     }
 
+    /// Names the users of PLAIN. Only the host has their passwords.
+    #[doc(hidden)]
+    pub fn set_plain_users(&mut self, names: impl IntoIterator<Item = String>) {
+        self.local.gate.plain_users = names.into_iter().collect();
+    }
+
     /// The revision of the ACLs; `None` until the broker has registered, because its ACLs may be out of date until then.
     #[must_use]
     pub fn acl_revision(&self) -> Option<u64> {
