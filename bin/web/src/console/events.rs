@@ -120,7 +120,7 @@ fn stream(call: &mut Call, mut filter: Filter, sink: &mut Sink) -> Result<(), Go
     let (mut recent, mut told) = (Recent::default(), Value::Null);
     for looks in 1_u64.. {
         let is_last = now_ms() > filter.until;
-        let found = match look(call, &mut filter, &mut recent) {
+        let found = match look(call, &mut filter, &mut recent).and_then(|found| sink.lost_login().map_or(Ok(found), Err)) {
             Ok(found) => found,
             Err(refusal) => return sink.event("error", &json!({ "error": refusal.error, "message": refusal.message })),
         };
@@ -130,7 +130,7 @@ fn stream(call: &mut Call, mut filter: Filter, sink: &mut Sink) -> Result<(), Go
             told = brokers;
         }
         found.items.iter().try_for_each(|item| sink.event("event", item))?;
-        if is_last || sink.is_gone() {
+        if is_last || (sink.is_gone() && sink.lost_login().is_none()) {
             break;
         }
         if looks % 30 == 0 {

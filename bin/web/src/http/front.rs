@@ -10,12 +10,14 @@ use super::limits::{
 };
 use super::origin::{Hosts, check_change, check_site};
 use super::pool::Pool;
+use super::sessions::Login;
 use super::{Assets, Body, Bounds, Call, Caller, Gateway, Refusal, Reply, Route, Sessions, Sink, Site};
 use crate::configuration::{CONSOLE_ANONYMOUS, NodeConfiguration};
 use hyper::body::{Body as _, Incoming};
 use hyper::header::{CACHE_CONTROL, CONTENT_DISPOSITION, HeaderValue, LOCATION, SET_COOKIE};
 use hyper::http::request::Parts;
 use hyper::{HeaderMap, Method, Request, Response, StatusCode};
+use ottla_core::security::Proof;
 use serde_json::{Value, json};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -96,6 +98,7 @@ impl Front {
         if path == "/api/session" {
             return self.session(&head, body, address).await;
         }
+        let login = self.0.sessions.login(&head);
         let caller = self.0.sessions.caller(&head, address).await?;
         if (&method, path) == (&Method::GET, "/api/me") {
             return self.me(caller).await;
@@ -114,7 +117,7 @@ impl Front {
         let front = self.clone();
         let work = move || {
             super::json::check_size(&call.body)?;
-            front.deliver(handle(&mut call)?, call)
+            front.deliver(handle(&mut call)?, call, login)
         };
         self.0.handlers.run(work).await?
     }
@@ -165,7 +168,7 @@ impl Front {
     }
 
     /// Turns a reply into a response. A stream gets a thread of its own, so that streams can't starve other requests.
-    fn deliver(&self, reply: Reply, mut call: Call) -> Result<Response<Body>, Refusal> {
+    fn deliver(&self, reply: Reply, mut call: Call, login: Option<Login>) -> Result<Response<Body>, Refusal> {
         let (content_type, file_name, write) = match reply {
             Reply::Json(value) => return Ok(Body::json(StatusCode::OK, &value)),
             Reply::Stream { content_type, file_name, write } => (content_type, file_name, write),
@@ -174,6 +177,10 @@ impl Front {
             || Refusal::busy(format!("This broker sends {STREAMS_MAX} streams already. Close one, or use another broker."));
         let place = self.0.streams.clone().try_acquire_owned().map_err(|_| busy())?;
         let (mut sink, body) = Sink::new();
+        if call.caller().proof == Proof::Sasl {
+            let sessions = self.0.sessions.clone();
+            tokio::spawn(sink.watch_login(move || login.as_ref().is_some_and(|login| sessions.holds(login))));
+        }
         let stream = move || {
             write(&mut call, &mut sink);
             drop(place);

@@ -35,6 +35,14 @@ const COOKIE_NAME: &str = "ottla_session";
 /// The logins of one address wait here for each other.
 type Turn = tokio::sync::Mutex<()>;
 
+/// A login with a password, in a form that [`Sessions::holds`] can check without that password.
+pub(super) struct Login {
+    user: String,
+    /// In seconds since 1970.
+    end: u64,
+    token: String,
+}
+
 /// The logins of the console.
 pub struct Sessions {
     passwords: Arc<Passwords>,
@@ -88,6 +96,20 @@ impl Sessions {
         }
         let identity = identity.or_else(|| certified(head).filter(|_| self.admits_certificate_alone).cloned());
         Ok(identity.map(|identity| Caller::new(identity, address)).or(self.anonymous.map(|_| Caller::anonymous(address))))
+    }
+
+    /// The login that a request claims. Call it before [`Sessions::caller`], so that it is void if the password changes in between.
+    pub(super) fn login(&self, head: &Parts) -> Option<Login> {
+        if let Some((user, _)) = head.headers.get(AUTHORIZATION).and_then(basic) {
+            return Some(Login { token: self.token(&user, u64::MAX)?, user, end: u64::MAX });
+        }
+        let token = token_in(head)?;
+        claim(token, 0).map(|(user, end)| Login { user, end, token: token.to_owned() })
+    }
+
+    /// Whether the user still has the same password, and the session has not ended.
+    pub(super) fn holds(&self, Login { user, end, token }: &Login) -> bool {
+        self.seconds_now() < *end && self.token(user, *end).is_some_and(|now| now.as_bytes().ct_eq(token.as_bytes()).into())
     }
 
     /// Checks a password, and returns the user with the value of Set-Cookie.
@@ -165,11 +187,7 @@ impl Sessions {
     }
 
     fn by_cookie(&self, head: &Parts) -> Result<Option<Identity>, Refusal> {
-        let cookies = head.headers.get_all(COOKIE).iter().flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
-        let token = cookies
-            .filter_map(|cookie| str::from_utf8(cookie).ok()?.trim().split_once('='))
-            .find(|(name, _)| *name == COOKIE_NAME);
-        let Some((_, token)) = token else { return Ok(None) };
+        let Some(token) = token_in(head) else { return Ok(None) };
         self.check_ready()?;
         Ok(claim(token, self.seconds_now()).and_then(|(user, end)| {
             let is_sealed = self.token(&user, end)?.as_bytes().ct_eq(token.as_bytes());
@@ -198,6 +216,13 @@ impl Sessions {
 /// The identity in the certificate of a request's connection.
 fn certified(head: &Parts) -> Option<&Identity> {
     head.extensions.get::<Arc<Identity>>().map(Arc::as_ref)
+}
+
+/// The value of the session cookie.
+fn token_in(head: &Parts) -> Option<&str> {
+    let cookies = head.headers.get_all(COOKIE).iter().flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
+    let mut pairs = cookies.filter_map(|cookie| str::from_utf8(cookie).ok()?.trim().split_once('='));
+    pairs.find(|(name, _)| *name == COOKIE_NAME).map(|(_, token)| token)
 }
 
 /// The user and the end that a token claims, unless it has ended.

@@ -27,7 +27,7 @@ impl Output for Events<'_> {
     }
 
     fn end(&mut self, end: End, progress: &Progress, next: Option<String>) {
-        let (reason, error, message) = match end {
+        let (reason, error, message) = match end.or_lost_login(self.sink) {
             End::Limit => ("limit", None, None),
             End::RangeRead => ("end_of_log", None, None),
             End::Budget(sentence) => ("budget", None, Some(sentence)),

@@ -136,7 +136,7 @@ impl Output for Export<'_> {
 
     fn end(&mut self, end: End, progress: &Progress, _: Option<String>) {
         let mut sentences = progress.gaps.clone();
-        match end {
+        match end.or_lost_login(self.file.get_ref().0) {
             End::Limit | End::RangeRead => {}
             End::Cancelled => sentences.push(TOO_OLD.to_owned()),
             End::Budget(sentence) | End::Failed(Refusal { message: sentence, .. }) => sentences.push(sentence),

@@ -4,7 +4,7 @@ use super::decoding::Decoding;
 use super::hit::Hit;
 use super::limits::GAPS_MAX;
 use crate::client::Failure;
-use crate::http::{Gone, Refusal};
+use crate::http::{Gone, Refusal, Sink};
 
 /// The receiver of a search.
 pub trait Output {
@@ -34,6 +34,13 @@ pub enum End {
     Cancelled,
     /// The cluster refuses, or does not answer.
     Failed(Refusal),
+}
+
+impl End {
+    /// Names the reason of a search that has stopped because its login has ended.
+    pub fn or_lost_login(self, sink: &Sink) -> End {
+        sink.lost_login().filter(|_| matches!(self, End::Cancelled)).map_or(self, End::Failed)
+    }
 }
 
 impl From<Gone> for End {
