@@ -14,7 +14,7 @@ pub fn start_secured(secured: &Secured, name: &str, lines: &str, options: &[&str
     Server::start(&secured.broker, name, &[&[&file, "-b", &secured.address("SASL_SSL")], options].concat())
 }
 
-fn log_in(server: &Server, user: &str, password: &str) -> Api {
+pub fn log_in(server: &Server, user: &str, password: &str) -> Api {
     let encoded = base64::engine::general_purpose::STANDARD.encode(format!("{user}:{password}"));
     Api(server.api.0.with("Authorization", &format!("Basic {encoded}")))
 }
@@ -84,7 +84,7 @@ fn each_statement_needs_its_users_rights_on_all_its_topics() {
 }
 
 #[test]
-fn a_revoked_right_stops_a_running_script_and_a_push_query_but_no_persistent_query() {
+fn a_revoked_right_stops_a_running_script_and_a_push_query() {
     const PASSWORD: &str = "a-long-password-of-bob";
     let secured = Secured::start("sql-revoked", "");
     let (broker, server) = (&secured.broker, start_secured(&secured, "first", "", &[]));
@@ -104,8 +104,7 @@ fn a_revoked_right_stops_a_running_script_and_a_push_query_but_no_persistent_que
         refused(&answer.join().expect("an answer"), 40301, "Write on topic taps");
     });
     assert!(rows.next().expect("an error")["message"].to_string().contains("no ACL allows"));
-    admin.tap("a", 10);
-    admin.await_rows("SELECT fares FROM totals;", json!([[11]]));
+    eventually("PAUSED", || admin.explain(&id)["state"].take());
     assert_eq!(admin.explain(&id)["author"], "bob");
 }
 

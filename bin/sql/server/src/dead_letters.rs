@@ -36,9 +36,7 @@ pub fn replay(service: &Service, user: &User, query_id: &str) -> Result<Replayed
     let none =
         || Code::BadRequest.error(format!("The query {query_id} has no dead-letter topic. See the property ottla.bad.records."));
     let name = deployed.deployment.dead_letter_topic.as_ref().ok_or_else(none)?;
-    user.require(Operation::Read, deployed.inputs().chain([name]))?;
-    // Letters change the result. The result of a source table is the table over its input.
-    user.require(Operation::Write, deployed.topics().last())?;
+    authorize(user, &deployed)?;
     let inputs = user.topics(Some(&Vec::from_iter(deployed.inputs().map(String::as_str))))?;
     let replay = Replay {
         service,
@@ -51,6 +49,12 @@ pub fn replay(service: &Service, user: &User, query_id: &str) -> Result<Replayed
     let replayed = replay.run(user, name, &*service.writer()?)?;
     info!(service.log, "dead letters were sent again"; "query" => &deployed.query.id, "records" => replayed.finished, "user" => &user.name);
     Ok(replayed)
+}
+
+fn authorize(user: &User, deployed: &Deployed) -> Result<(), ApiError> {
+    user.require(Operation::Read, deployed.inputs().chain(&deployed.deployment.dead_letter_topic))?;
+    // Letters change the result. The result of a source table is the table over its input.
+    user.require(Operation::Write, deployed.topics().last())
 }
 
 struct Replay<'a> {
@@ -78,6 +82,7 @@ impl Replay<'_> {
                 if bytes < BATCH_BYTES { Flow::More } else { Flow::Enough }
             })?;
             if !batch.is_empty() {
+                authorize(user, self.deployed)?;
                 self.send(writer, batch, &mut total)?;
             }
             if before.iter().any(|(at, old)| is_before_end(at, old.offset) && reader.positions()[at].offset != old.offset) {

@@ -4,11 +4,10 @@ use crate::error::{ApiError, Code};
 use crate::limits::{SQL_LOGIN_AGE_MAX, SQL_USERS_MAX};
 use crate::settings::Settings;
 use crate::threads::lock;
-use crate::user::User;
+use crate::user::{User, is_wrong_login};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use ottla_client::protocol::ErrorCode;
-use ottla_client::{Failure, Security};
+use ottla_client::Security;
 use ring::hmac;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
@@ -44,7 +43,7 @@ impl Logins {
             let user = Arc::new(User::new(Some(name.clone()), &settings.bootstrap, security));
             match user.ask(|client| client.metadata(Some(&[]))) {
                 Ok(_) => return Ok(self.remember(header, user)),
-                Err(Failure::Mistaken(mistake)) if mistake.code == ErrorCode::SaslAuthenticationFailed => {}
+                Err(failure) if is_wrong_login(&failure) => {}
                 Err(failure) => return Err(Code::Unavailable.error(format!("The brokers can't check the login: {failure}"))),
             }
         }

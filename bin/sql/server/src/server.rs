@@ -32,11 +32,20 @@ impl Server {
         if settings.needs_login() && !listening.has_tls && !is_on_loopback {
             warn!(log, "passwords reach this server without encryption; begin the setting listeners with https://");
         }
+        let has_certificate = settings.client.security.has_tls() && settings.client.has_prefix("ssl.key");
+        if !settings.needs_login() && (settings.client.security.has_login() || has_certificate) {
+            warn!(
+                log,
+                "each client of this server gets the rights of the server's own login, without a password; \
+                set authentication.method=BASIC"
+            );
+        }
         let own = || Endpoint { address: listening.address.clone().with_host(), ..listening };
         let advertised = settings.advertised.clone().unwrap_or_else(own);
         let service = Arc::new(Service::new(settings, advertised, log)?);
         http::serve(listener, &service)?;
-        for (name, run) in [("sql-commands", commands::follow as fn(&Arc<Service>)), ("sql-monitor", queries::monitor)] {
+        let follow = commands::follow as fn(&Arc<Service>);
+        for (name, run) in [("sql-commands", follow), ("sql-monitor", queries::monitor), ("sql-rights", queries::watch)] {
             let service = service.clone();
             threads::spawn(name, move || run(&service)).map_err(failed)?;
         }

@@ -2,21 +2,26 @@
 //!
 //! The server has no copy of the ACLs. It asks the brokers, with the user's own login, for the *authorized operations* of each
 //! topic (KIP-430). So the answer is right for any authorizer, also on Apache Kafka.
+//!
+//! A broker keeps a connection open when its user is deleted, or gets another password. So long work calls [`User::confirm`].
 
 use crate::error::{ApiError, Code};
 use crate::limits::SQL_IDLE_CLIENTS_MAX;
 use crate::threads::lock;
+use ottla_client::protocol::ErrorCode;
 use ottla_client::topics::Topic;
 use ottla_client::{Client, Failure, Security};
 use ottla_core::security::Operation;
 use std::collections::BTreeSet;
 use std::sync::Mutex;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// A client retries so long.
 pub const PATIENCE: Duration = Duration::from_secs(30);
 /// One attempt waits so long, so that a frozen broker leaves time to ask another.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+/// Work that goes on logs in again after so long, and checks its rights.
+pub const CONFIRM_EVERY: Duration = Duration::from_secs(4);
 
 pub struct User {
     /// `None` for the server itself, which also acts for clients without a login.
@@ -24,11 +29,39 @@ pub struct User {
     bootstrap: Vec<String>,
     security: Security,
     idle: Mutex<Vec<Client>>,
+    /// The start of the last login that the brokers have accepted.
+    confirmed: Mutex<Instant>,
 }
 
 impl User {
     pub fn new(name: Option<String>, bootstrap: &[String], security: Security) -> User {
-        User { name, bootstrap: bootstrap.to_vec(), security, idle: Mutex::default() }
+        User { name, bootstrap: bootstrap.to_vec(), security, idle: Mutex::default(), confirmed: Mutex::new(Instant::now()) }
+    }
+
+    pub fn security(&self) -> &Security {
+        &self.security
+    }
+
+    /// Fails unless the brokers still accept the user's password. It asks them at most once in [`CONFIRM_EVERY`]. While they
+    /// don't answer, it blocks, so the caller delivers nothing.
+    pub fn confirm(&self) -> Result<(), ApiError> {
+        let Some(name) = &self.name else { return Ok(()) };
+        let mut confirmed = lock(&self.confirmed);
+        if confirmed.elapsed() < CONFIRM_EVERY {
+            return Ok(());
+        }
+        let login = self.client().persist(|client| {
+            let start = Instant::now();
+            client.metadata(Some(&[])).map(|_| start)
+        });
+        *confirmed = login.map_err(|failure| {
+            if is_wrong_login(&failure) {
+                Code::Unauthorized.error(format!("The login has ended: user {name} is deleted, or has another password."))
+            } else {
+                Code::Unavailable.error(format!("The brokers can't check the login: {failure}"))
+            }
+        })?;
+        Ok(())
     }
 
     /// A new client, for long work.
@@ -79,8 +112,9 @@ impl User {
         Ok(described.filter(|topic| topic.operations.contains(&operation)).map(|topic| topic.name.to_string()).collect())
     }
 
-    /// Fails unless the user may do this on all these topics.
+    /// Fails unless the user can still log in, and may do this on all these topics.
     pub fn require<'a>(&self, operation: Operation, topics: impl IntoIterator<Item = &'a String>) -> Result<(), ApiError> {
+        self.confirm()?;
         let topics: Vec<&str> = topics.into_iter().map(String::as_str).collect();
         let allowed = self.allowed(operation, &topics)?;
         let Some(denied) = topics.into_iter().find(|topic| !allowed.contains(*topic)) else { return Ok(()) };
@@ -88,6 +122,10 @@ impl User {
         Err(Code::TopicDenied
             .error(format!("Authorization denied to {operation:?} on topic {denied}: user {user} needs an ACL for it.")))
     }
+}
+
+pub fn is_wrong_login(failure: &Failure) -> bool {
+    matches!(failure, Failure::Mistaken(mistake) if mistake.code == ErrorCode::SaslAuthenticationFailed)
 }
 
 #[cfg(test)]

@@ -5,11 +5,13 @@
 //! ```text
 //! {"takeover":  {"term": RANDOM, "url": URL}}
 //! {"statement": {"command": the engine's form, "user": NAME | null, "deployment": null |
-//!                {"name": NAME, "start_offsets": {TOPIC: [OFFSET of partition 0, ...]}, "dead_letter_topic": TOPIC | null}}}
+//!                {"name": NAME, "start_offsets": {TOPIC: [OFFSET of partition 0, ...]}, "dead_letter_topic": TOPIC | null,
+//!                 optional "basis": {"grant": "acls" | "no_acl" | "other" | "login", "is_scram": BOOLEAN}}}}
 //! {"submitted": {"name": NAME}}
 //! {"replayed":  {"offsets": {"NAME/ID OF THE DEAD-LETTER TOPIC/PARTITION/INPUT TOPIC": NEXT OFFSET}}}
 //! ```
 
+use crate::queries::Basis;
 use ottla_sql_engine::Command;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -38,6 +40,12 @@ pub struct Deployment {
     /// The query reads other topics from their beginning.
     pub start_offsets: BTreeMap<String, Vec<i64>>,
     pub dead_letter_topic: Option<String>,
+    /// How to check the author on brokers that can't be asked about another user.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub basis: Option<Basis>,
+    /// The user of the statement, which its entry stores.
+    #[serde(skip)]
+    pub author: Option<String>,
 }
 
 impl Entry {

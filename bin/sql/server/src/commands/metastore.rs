@@ -24,6 +24,8 @@ pub struct Metastore {
     deployments: BTreeMap<String, Arc<Deployment>>,
     /// The users who created or last replaced the queries, by query id.
     pub authors: BTreeMap<String, Option<String>>,
+    /// The users who created the streams, tables and types, by the start of the command id, such as ``stream/`ORDERS` ``.
+    pub makers: BTreeMap<String, Option<String>>,
     /// The names of the deployments that Flink has accepted.
     pub submitted: BTreeSet<String>,
     /// The runners of terminated queries. A crash may have left their changelogs.
@@ -78,6 +80,12 @@ impl Metastore {
             self.retired.extend(Deployed { query, deployment }.runner().map(Arc::from));
         }
         let query_id = applied.started.map(|query| query.id.clone());
+        match applied.entity.rsplit_once('/') {
+            Some((definition, "create")) => _ = self.makers.entry(definition.to_owned()).or_insert_with(|| user.clone()),
+            Some((definition, "drop")) => _ = self.makers.remove(definition),
+            _ => {}
+        }
+        let deployment = deployment.map(|deployment| Deployment { author: user.clone(), ..deployment });
         self.deployments.extend(query_id.clone().zip(deployment.map(Arc::new)));
         self.authors.extend(query_id.clone().map(|id| (id, user.clone())));
         self.outcomes.push_front(Arc::new(Outcome { command_id: applied.entity, user, message: applied.message, query_id }));
@@ -115,6 +123,8 @@ mod tests {
             metastore.apply(offset, entry).expect(text);
         }
         assert_eq!(Vec::from_iter(metastore.query("CSAS_B_1").expect("it runs").start_offsets().into_values()), [7, 0]);
+        assert_eq!(metastore.query("CSAS_B_1").expect("it runs").deployment.author.as_deref(), Some("ann"));
+        assert_eq!(Vec::from_iter(metastore.makers.values().map(Option::as_deref)), [None, Some("ann")]);
         assert_eq!((metastore.replayed["q/id/0"], metastore.submitted.contains("q")), (3, true));
         assert_eq!(metastore.active.expect("a takeover").address.host, "::1");
         assert!(Entry::read(b"ottla-sql/2", b"{}").is_err_and(|why| why.contains("upgrade")));

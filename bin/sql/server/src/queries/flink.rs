@@ -1,15 +1,19 @@
 //! Submits queries to Flink, and watches their jobs.
 //!
 //! The command topic notes each job that Flink has accepted. The server never submits such a query again, because a second job
-//! would write all rows twice.
+//! would write all rows twice. For the same reason, a job whose author loses a right ends for good.
 
-use super::Deployed;
+use super::rights::Verdict;
+use super::{Deployed, Rights};
 use crate::commands::{CommandWriter, Entry};
 use crate::error::{ApiError, Code};
 use crate::service::Service;
 use crate::threads::lock;
 use ottla_sql_flink::{Gateway, Job, JobStatus, Request, translate};
 use slog::{info, warn};
+
+const REMEDY: &str = "Terminate the query, and create it again.";
+const STOPPED: &str = "The server has stopped Flink's job, because its author lacked a right.";
 
 pub fn gateway(service: &Service) -> Result<Gateway, ApiError> {
     Gateway::new(&service.settings.flink).map_err(|error| Code::BadStatement.error(error))
@@ -46,7 +50,8 @@ pub(super) fn watch(service: &Service, writer: &CommandWriter) {
     for Deployed { query, .. } in waiting {
         let _changing = lock(&service.changing);
         let deployed = service.metastore().query(&query.id).filter(|deployed| deployed.is_on_flink() && !is_submitted(deployed));
-        if let Some(deployed) = deployed.filter(|_| writer.is_current()) {
+        let may_work = |deployed: &Deployed| service.queries.rights.allows(Rights::claim(service, deployed).as_ref());
+        if let Some(deployed) = deployed.filter(|deployed| may_work(deployed) && writer.is_current()) {
             // The query's report has the error.
             let _ = submit(service, writer, &deployed);
         }
@@ -55,13 +60,27 @@ pub(super) fn watch(service: &Service, writer: &CommandWriter) {
         return;
     }
     let jobs = gateway(service).and_then(|gateway| Ok(gateway.jobs()?));
-    for deployed in running.iter().filter(|deployed| is_submitted(deployed)) {
+    for deployed in running.iter().filter(|deployed| is_submitted(deployed) && !is_stopped(service, deployed)) {
         note(service, deployed, jobs.as_ref().map_or_else(|error| Some(error.to_string()), |jobs| trouble(deployed, jobs)));
     }
 }
 
+/// Stops the jobs whose authors have lost a right. An outage of the brokers stops none, because a job can't go on afterwards.
+pub(super) fn stop_denied(service: &Service) {
+    for deployed in service.metastore().queries().filter(|deployed| deployed.is_on_flink() && !is_stopped(service, deployed)) {
+        let verdict = Rights::claim(service, &deployed).and_then(|claim| service.queries.rights.verdict(&claim));
+        if matches!(verdict, Some((Verdict::Denied(_), _))) && service.metastore().submitted.contains(&deployed.deployment.name) {
+            let stopped = gateway(service).and_then(|gateway| Ok(gateway.stop(&deployed.deployment.name)?));
+            note(service, &deployed, Some(stopped.map_or_else(|error| error.message, |()| format!("{STOPPED} {REMEDY}"))));
+        }
+    }
+}
+
+fn is_stopped(service: &Service, deployed: &Deployed) -> bool {
+    service.queries.report(deployed).error.is_some_and(|(reason, _)| reason.starts_with(STOPPED))
+}
+
 fn trouble(deployed: &Deployed, jobs: &[JobStatus]) -> Option<String> {
-    const REMEDY: &str = "Terminate the query, and create it again.";
     match jobs.iter().filter(|job| job.name == deployed.deployment.name).min_by_key(|job| job.has_ended()) {
         None => Some(format!("Flink has lost the job. {REMEDY}")),
         Some(job) if job.has_ended() => Some(format!("Flink's job {} is {}. {REMEDY}", job.id, job.state)),

@@ -1,15 +1,19 @@
 //! [`Queries`]: keeps one worker for each persistent query of the metastore, and knows how each query is doing.
 
+mod acl_copy;
 mod cleanup;
 mod deployed;
 pub mod flink;
 mod mailbox;
 mod monitor;
+mod rights;
 mod worker;
 
+pub use acl_copy::Basis;
 pub use cleanup::{delete_leftovers, delete_state};
 pub use deployed::{Deployed, is_for_flink};
 pub use monitor::{monitor, progress};
+pub use rights::{Rights, watch};
 
 use crate::commands::{CommandWriter, Metastore};
 use crate::service::Service;
@@ -27,6 +31,7 @@ use worker::Worker;
 
 pub struct Queries {
     pub stores: Stores,
+    pub rights: Rights,
     /// By the name of the runner.
     workers: Mutex<BTreeMap<String, Worker>>,
     /// By the name of the runner or of Flink's job. A report outlives a worker, so a pause resets no counter.
@@ -40,6 +45,8 @@ pub struct Report {
     pub status: Status,
     /// Why the query has stopped, and since when.
     pub error: Option<(String, i64)>,
+    /// Why the query waits for the rights of its author, and since when. The text quotes no record.
+    pub pause: Option<(String, i64)>,
 }
 
 impl Report {
@@ -47,7 +54,7 @@ impl Report {
 
     pub fn state(&self, deployed: &Deployed) -> &'static str {
         let [running, paused, error] = Report::STATES;
-        match (deployed.query.is_paused, &self.error) {
+        match (deployed.query.is_paused || self.pause.is_some(), &self.error) {
             (true, _) => paused,
             (false, Some(_)) => error,
             (false, None) => running,
@@ -70,11 +77,18 @@ impl Queries {
     pub fn open(settings: &Settings, log: &Logger) -> Result<Queries, String> {
         let folder = settings.state_folder.join(format!("service-{}", settings.service_id));
         let stores = Stores::open(&folder, settings.state_memory_bytes, log.clone())?;
-        Ok(Queries { stores, workers: Mutex::default(), reports: Mutex::default(), closed: Flag::default() })
+        Ok(Queries {
+            stores,
+            rights: Rights::default(),
+            workers: Mutex::default(),
+            reports: Mutex::default(),
+            closed: Flag::default(),
+        })
     }
 
     pub fn report(&self, deployed: &Deployed) -> Report {
-        lock(&self.reports).get(&deployed.deployment.name).map(|report| lock(report).clone()).unwrap_or_default()
+        let report = lock(&self.reports).get(&deployed.deployment.name).map(|report| lock(report).clone());
+        Report { pause: self.rights.pause(deployed), ..report.unwrap_or_default() }
     }
 
     /// Starts and stops workers. Without the writer of an active server, all of them only follow their changelogs.
@@ -84,7 +98,8 @@ impl Queries {
             return;
         }
         let wanted: BTreeMap<String, Deployed> = metastore.queries().filter_map(|query| Some((query.runner()?, query))).collect();
-        let writer_for = |deployed: &Deployed| writer.filter(|_| !deployed.query.is_paused).cloned();
+        let may_work = |deployed: &Deployed| self.rights.allows(Rights::claim(service, deployed).as_ref());
+        let writer_for = |deployed: &Deployed| writer.filter(|_| !deployed.query.is_paused && may_work(deployed)).cloned();
         let is_stale =
             |name: &String, worker: &mut Worker| !wanted.get(name).is_some_and(|query| worker.runs(query, writer_for(query)));
         Worker::stop_all(workers.extract_if(.., is_stale).map(|(_, worker)| worker).collect());

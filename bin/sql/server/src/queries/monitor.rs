@@ -26,6 +26,7 @@ pub struct Progress {
 pub fn monitor(service: &Arc<Service>) {
     for look in (1..).take_while(|_| !service.stopping.wait(LOOK_EVERY)) {
         let Some(writer) = service.view().active_writer() else { continue };
+        flink::stop_denied(service);
         if look % LOOKS_PER_COMMIT == 0 && !writer.is_current() {
             continue;
         }

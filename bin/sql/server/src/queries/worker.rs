@@ -1,7 +1,7 @@
 //! [`Worker`]: the thread that drives one query's runner over sockets, and starts it again after a failure.
 
 use super::mailbox::Mailbox;
-use super::{Deployed, Report};
+use super::{Deployed, Report, Rights};
 use crate::commands::{CommandWriter, Metastore};
 use crate::error::ApiError;
 use crate::registry::SchemaRegistry;
@@ -67,6 +67,7 @@ impl Worker {
     /// Whether it runs this version of the query, in this term.
     pub fn runs(&self, deployed: &Deployed, writer: Option<Arc<CommandWriter>>) -> bool {
         Arc::ptr_eq(&self.job.deployed.deployment, &deployed.deployment)
+            && !self.job.stop.is_set()
             && self.job.writer.as_ref().map(Arc::as_ptr) == writer.as_ref().map(Arc::as_ptr)
     }
 
@@ -120,7 +121,12 @@ impl Job {
         let earlier = lock(&self.report).status.counters;
         let (mut healthy_since, mut next_warning) = (Instant::now(), Instant::now());
         let mut delivery = None;
+        let claim = Rights::claim(&self.service, &self.deployed).filter(|_| self.writer.is_some());
         let end = Driver::default().run(&mut self.service.own.client(), |exchange| {
+            // The thread that starts and stops workers may be waiting for a broker.
+            if !self.service.queries.rights.allows(claim.as_ref()) {
+                self.stop.set();
+            }
             if self.stop.is_set() {
                 runner.stop();
             }

@@ -63,8 +63,9 @@ fn has_all(topic: &Topic, properties: &[Property]) -> Result<bool, Error> {
 }
 
 fn has_schema(session: &Session, subject: Option<&str>, id: Option<i32>) -> Result<bool, ApiError> {
+    let registry = session.registry.for_user(&session.user);
     Ok(match id {
-        Some(id) => session.registry.subjects_of(id)?.iter().any(|found| subject.is_none_or(|subject| found == subject)),
-        None => session.registry.by_subject(subject.unwrap_or_default(), None)?.is_some(),
+        Some(id) => registry.subjects_of(id)?.iter().any(|found| subject.is_none_or(|subject| found == subject)),
+        None => registry.by_subject(subject.unwrap_or_default(), None)?.is_some(),
     })
 }

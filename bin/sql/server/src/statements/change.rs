@@ -3,12 +3,14 @@
 //! The order is: create topics and schemas, write the command, wait until the queries match it, delete topics. So a crash can
 //! leave an unused topic, but never a query without its topics.
 
+mod makers;
+
 use super::facts::ClusterFacts;
 use super::{Session, deployment};
 use crate::commands::{CommandWriter, Entry, Metastore};
 use crate::error::{ApiError, Code};
 use crate::limits::SQL_DEFINITIONS_MAX;
-use crate::queries::{self, Deployed, flink, is_for_flink};
+use crate::queries::{self, Deployed, Rights, flink, is_for_flink};
 use crate::settings::{INTERNAL_PREFIX, PERSISTENT_QUERIES};
 use crate::topics::{self, Definition};
 use crate::user::User;
@@ -27,8 +29,10 @@ pub fn authorize(session: &Session, catalog: &Catalog, change: &Change) -> Resul
     let created = change.create_topics.iter().map(|topic| &topic.name);
     writes().chain(created).chain(&change.delete_topics).try_for_each(|topic| check_not_internal(topic))?;
     session.user.require(Operation::Read, &change.reads)?;
+    session.service.queries.rights.meet(&session.user);
     session.user.require(Operation::Write, writes())?;
     session.user.require(Operation::Delete, &change.delete_topics)?;
+    makers::authorize(session, catalog, &change.applied)?;
     check_limits(session, catalog, change)?;
     check_flink(catalog, change)
 }
@@ -91,7 +95,8 @@ pub fn execute(session: &Session, metastore: &Metastore, writer: &CommandWriter,
     for deployed in ended.iter().filter(|deployed| deployed.is_on_flink()) {
         flink::gateway(service)?.stop(&deployed.deployment.name)?;
     }
-    let started = applied.started.as_ref().map(|query| deployment::choose(service, metastore, query)).transpose()?;
+    let mut started = applied.started.as_ref().map(|query| deployment::choose(service, metastore, query)).transpose()?;
+    let mut warnings = Vec::from_iter(started.as_mut().map(|started| admit(session, started)).transpose()?.flatten());
     let mut created = Vec::new();
     create(session, change, started.as_ref(), &mut created).inspect_err(|_| undo(session, writer, &created))?;
     let deployment = started.as_ref().map(|started| (*started.deployment).clone());
@@ -103,10 +108,24 @@ pub fn execute(session: &Session, metastore: &Metastore, writer: &CommandWriter,
         .map_err(|error| Code::Internal.error(format!("The source is dropped, but its topic or schema is not: {error}")))?;
     let mut entity = status(&applied.entity, &applied.message, applied.started.as_ref().map(|query| query.id.as_str()), offset);
     if let Some(Err(error)) = started.filter(Deployed::is_on_flink).map(|deployed| flink::submit(service, writer, &deployed)) {
-        entity["warnings"] =
-            json!([{ "message": format!("Flink has not started the query. The server will try again. {error}") }]);
+        warnings.push(format!("Flink has not started the query. The server will try again. {error}"));
     }
+    for deployed in applied.resumed.iter().filter_map(|id| metastore.query(id)) {
+        let pause = service.queries.rights.pause(&deployed);
+        warnings.extend(pause.map(|(reason, _)| format!("{} is still paused. {reason}", deployed.query.id)));
+    }
+    entity["warnings"] = warnings.into_iter().map(|message| json!({ "message": message })).collect();
     Ok(entity)
+}
+
+/// Makes the user the author of a query. A job on Flink can't pause, so its check must not wait for a login.
+fn admit(session: &Session, started: &mut Deployed) -> Result<Option<String>, ApiError> {
+    let warning = Rights::admit(&session.service, &session.user, started)?;
+    if warning.is_some() && started.is_on_flink() {
+        let error = Error::new("The server could not check your rights while Flink runs the query.");
+        return Err(error.with_hint("Allow the server's own user Describe on the cluster.").into());
+    }
+    Ok(warning)
 }
 
 pub fn status(command_id: &str, message: &str, query_id: Option<&str>, sequence: i64) -> Value {

@@ -22,7 +22,8 @@ pub fn draft(service: &Service, query: &Arc<PersistentQuery>) -> Result<Deployed
     let id: String = query.id.chars().take(ID_CHARS_MAX).collect();
     let unique = if id.ends_with(&format!("_{}", query.number)) { id } else { format!("{id}_{}", query.number) };
     let name = service.settings.internal_name(&unique);
-    let deployment = Deployment { name, start_offsets: BTreeMap::new(), dead_letter_topic: dead_letter_topic(query)? };
+    let dead_letter_topic = dead_letter_topic(query)?;
+    let deployment = Deployment { name, start_offsets: BTreeMap::new(), dead_letter_topic, basis: None, author: None };
     Ok(Deployed { query: query.clone(), deployment: Arc::new(deployment) })
 }
 

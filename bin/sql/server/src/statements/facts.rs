@@ -18,6 +18,8 @@ pub struct ClusterFacts {
     /// `None` for a deleted topic.
     topics: BTreeMap<String, Option<TopicFacts>>,
     pub schemas: Arc<AssumedSchemas>,
+    /// The same with the user's rights. The planner shows and copies the schemas that it reads.
+    readable: AssumedSchemas,
     failure: Option<ApiError>,
 }
 
@@ -31,8 +33,9 @@ pub struct AssumedSchemas {
 
 impl ClusterFacts {
     pub fn new(user: Arc<User>, registry: Arc<SchemaRegistry>) -> ClusterFacts {
+        let readable = AssumedSchemas { registry: registry.for_user(&user), subjects: BTreeMap::new() };
         let schemas = Arc::new(AssumedSchemas { registry, subjects: BTreeMap::new() });
-        ClusterFacts { user, topics: BTreeMap::new(), schemas, failure: None }
+        ClusterFacts { user, topics: BTreeMap::new(), schemas, readable, failure: None }
     }
 
     pub fn assume(&mut self, change: &Change) {
@@ -44,6 +47,7 @@ impl ClusterFacts {
         let subjects = &mut Arc::make_mut(&mut self.schemas).subjects;
         subjects.extend(change.register_schemas.iter().map(|new| (new.subject.clone(), Some(new.schema.clone()))));
         subjects.extend(change.delete_subjects.iter().map(|subject| (subject.clone(), None)));
+        self.readable.subjects.clone_from(subjects);
     }
 
     /// Fails if the registry would refuse the schema. It can't judge a subject that an earlier statement changes.
@@ -70,7 +74,7 @@ impl Facts for ClusterFacts {
     }
 
     fn registry(&self) -> &dyn Registry {
-        &*self.schemas
+        &self.readable
     }
 }
 

@@ -24,6 +24,7 @@ pub fn insert_rows(
     for batch in batches {
         let mut added = acknowledged;
         let outcome = batch.and_then(|lines| {
+            session.user.confirm()?;
             check_unchanged(session, &source)?;
             lines.iter().try_for_each(|line| inserter.add(&row(&source, line)?).map(|()| added += 1))
         });

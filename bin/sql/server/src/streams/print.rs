@@ -29,10 +29,12 @@ pub fn print(session: &Session, text: &str, print: &Print, outlet: &mut Outlet) 
     }
     let columns = [Column::new("RECORD", SqlType::String)];
     let rows = Rows { outlet, query_id: Some(&open.id), columns: &columns, key_columns: &[], warning: None };
-    let mut printer = Printer { rows, registry: &*session.registry, formats: [""; 2] };
+    let registry = session.registry.for_user(&session.user);
+    let mut printer = Printer { rows, registry: &*registry, formats: [""; 2] };
     printer.rows.begin();
     let (mut client, mut seen, mut left) = (session.user.client(), 0_u64, print.limit.unwrap_or(u64::MAX));
     while left > 0 && !printer.rows.outlet.is_over() {
+        session.user.confirm()?;
         reader.poll(&mut client, &mut |found| {
             if seen.is_multiple_of(print.interval.unwrap_or(1)) {
                 printer.print(found);
