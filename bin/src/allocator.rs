@@ -8,6 +8,7 @@
 use mimalloc::MiMalloc;
 use std::alloc::{GlobalAlloc, Layout};
 use std::ffi::c_void;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use std::{io, thread};
 
@@ -15,6 +16,9 @@ use std::{io, thread};
 /// large blocks to the kernel, which must clear them again for the next frame.
 #[global_allocator]
 static ALLOCATOR: Allocator = Allocator;
+
+/// Whether the SQL server counts the blocks of its requests. A broker saves that work.
+static IS_REPORTING: AtomicBool = AtomicBool::new(false);
 
 /// Time between two returns of free memory.
 const PERIOD: Duration = Duration::from_secs(3);
@@ -31,24 +35,41 @@ struct Allocator;
 // SAFETY: mimalloc aligns every block to a word. It frees and resizes blocks in the same way, whichever function allocated them.
 unsafe impl GlobalAlloc for Allocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        report(0, layout.size());
         // SAFETY: the caller keeps the contract of `alloc`.
         if layout.align() <= align_of::<usize>() { mi_malloc(layout.size()).cast() } else { unsafe { MiMalloc.alloc(layout) } }
     }
 
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
+        report(0, layout.size());
         // SAFETY: the caller keeps the contract of `alloc_zeroed`.
         unsafe { MiMalloc.alloc_zeroed(layout) }
     }
 
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
+        report(layout.size(), 0);
         // SAFETY: the block came from mimalloc.
         unsafe { MiMalloc.dealloc(block, layout) }
     }
 
     unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
+        report(layout.size(), size);
         // SAFETY: the block came from mimalloc, with this layout.
         unsafe { MiMalloc.realloc(block, layout, size) }
     }
+}
+
+/// Tells the SQL server that a block changes its size. Neither call allocates or panics.
+#[inline(always)]
+fn report(before: usize, after: usize) {
+    if IS_REPORTING.load(Ordering::Relaxed) {
+        if after > before { ottla_sql_server::allocating(after - before) } else { ottla_sql_server::freed(before - after) }
+    }
+}
+
+/// Lets the SQL server keep its requests within their budget of memory.
+pub fn report_to_sql_server() {
+    IS_REPORTING.store(true, Ordering::Relaxed);
 }
 
 /// Starts the thread that returns free memory. It runs until the process ends.

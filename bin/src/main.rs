@@ -109,6 +109,7 @@ fn main() -> ExitCode {
             // The SQL server keeps its memory limit only if freed pages go back. Without the thread, it still works.
             platform::disable_huge_pages();
             let _ = allocator::start_returning_memory();
+            allocator::report_to_sql_server();
             sql.run()
         }
         Command::Backup(backup) => backup.run(),

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Lanes `sql` and `sql_kafka`: a small application in the shell on a terminal, and two ksqlDB clients as they are published.
 
-    sql.py            against one broker of Ottla
+    sql.py            against one broker of Ottla; then the largest requests must keep the server near its memory limit
     sql.py --kafka    against Apache Kafka; then the SQL server is killed, and goes on with and without its folder
 """
 import argparse
@@ -18,6 +18,7 @@ from brokers import Cluster, LaneSkipped, binary, main, say, with_parent
 from containers import call, expect, wait_for
 from kafka import Kafka, KafkaBroker
 from kafkatools import BUILD, Missing, need_command, run
+from sql_memory import check_memory
 from sql_quick_start import CREATE, FERRIES, INSERT, PULL, PUSH
 from sql_server import SqlServer
 
@@ -147,6 +148,8 @@ def lane() -> None:
         check_clients(server)
         if with_kafka:
             check_restarts(server)
+        else:
+            check_memory(server)
 
 
 if __name__ == "__main__":

@@ -55,6 +55,32 @@ fn too_much_gets_a_refusal_that_names_the_limit() {
 }
 
 #[test]
+fn a_refusal_for_lack_of_memory_tells_what_has_taken_effect() {
+    let (_broker, server) = start("sql-memory", &["--set=ottla.state.memory.bytes=100663296"]);
+    let api = &server.api;
+    let columns = Vec::from_iter((0..200).map(|number| format!("c{number} part"))).join(",");
+    api.run(&format!(
+        "CREATE TYPE part AS STRUCT<{} INT>; CREATE STREAM wide ({columns}) WITH (KAFKA_TOPIC='wide', VALUE_FORMAT='JSON', PARTITIONS=1);",
+        "a".repeat(100_000)
+    ));
+    let answer = api.ksql(&format!("{TAPS} INSERT INTO taps VALUES ('a', 1); DESCRIBE wide; DROP STREAM taps;"));
+    refused(
+        &answer,
+        41300,
+        "raise ottla.state.memory.bytes on the server.\nThe first 2 statements of the request have taken effect.",
+    );
+    assert_eq!(answer.json()["entities"][0]["commandId"], "stream/`TAPS`/create");
+    assert_eq!(api.rows("SELECT fare FROM taps;"), json!([[1]]));
+
+    let rows = api.rows("SELECT RPAD(gate, 8000000, gate) AS a, RPAD(gate, 7999999, gate) AS b FROM taps;");
+    let error = if rows.is_array() { &rows[0] } else { &rows };
+    assert_eq!(error["error_code"], 41300, "a query must not seem to have no rows");
+    assert_eq!(api.metric("ottla_sql_request_memory_refusals_total"), Some(2));
+    assert_eq!(api.metric("ottla_sql_request_memory_limit_bytes"), Some(24 << 20));
+    eventually(true, || api.metric("ottla_sql_request_memory_bytes ") < Some(SQL_SMALL_REQUEST_BYTES_MAX as u64));
+}
+
+#[test]
 fn a_reader_that_stalls_delays_no_other() {
     const ROWS: usize = 1000;
     let (_broker, server) = start("sql-stall", &[]);

@@ -1,5 +1,6 @@
 //! [`ApiError`]: the reason why a request fails, with ksqlDB's error code.
 
+use bytes::Bytes;
 use ottla_client::Failure;
 use ottla_client::protocol::ErrorCode;
 use ottla_sql_language::Position;
@@ -44,8 +45,8 @@ pub struct ApiError {
     pub message: String,
     position: Option<Position>,
     statement: Option<String>,
-    /// The answers to the statements before the one that failed.
-    entities: Vec<Value>,
+    /// The answers to the statements before the one that failed, each as JSON text. [`ApiError::to_json`] leaves them out.
+    pub entities: Vec<Bytes>,
 }
 
 impl ApiError {
@@ -58,8 +59,16 @@ impl ApiError {
         ApiError { statement: Some(text.to_owned()), ..self }
     }
 
-    pub fn after(self, entities: Vec<Value>) -> ApiError {
-        ApiError { entities, ..self }
+    /// The same error with short texts. The end of a message tells which statements have run, so it stays.
+    pub fn shortened(self) -> ApiError {
+        const KEPT_BYTES: usize = 512;
+        let shorten = |mut text: String| {
+            if text.len() > 2 * KEPT_BYTES {
+                text.replace_range(text.floor_char_boundary(KEPT_BYTES)..text.ceil_char_boundary(text.len() - KEPT_BYTES), "…");
+            }
+            text
+        };
+        ApiError { message: shorten(self.message), statement: self.statement.map(shorten), ..self }
     }
 
     /// Gives a wrong statement a place if it has none.
@@ -76,7 +85,7 @@ impl ApiError {
         if let Some(statement) = &self.statement {
             body["@type"] = json!("statement_error");
             body["statementText"] = json!(statement);
-            body["entities"] = json!(self.entities);
+            body["entities"] = json!([]);
         }
         if let Some(Position { line, column }) = self.position {
             (body["line"], body["column"]) = (json!(line), json!(column));

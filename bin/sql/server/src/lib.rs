@@ -5,6 +5,7 @@
 //! | `settings` | the properties file, `KSQL_*` variables, and the properties of queries |
 //! | `http` | connections, routes, and forwarding to the active server |
 //! | `logins`, `user` | passwords and ACLs, both of which the brokers check |
+//! | `memory` | the budget that all requests and answers share |
 //! | `statements` | `/ksql`: checks a whole request, then runs it |
 //! | `streams` | push and pull queries, `PRINT`, `/inserts-stream` |
 //! | `commands` | the command topic, and the choice of the active server |
@@ -19,6 +20,7 @@ mod error;
 mod http;
 pub mod limits;
 mod logins;
+mod memory;
 mod metrics;
 mod queries;
 mod registry;
@@ -32,5 +34,7 @@ mod threads;
 mod topics;
 mod user;
 
+#[doc(hidden)]
+pub use memory::{allocating, freed};
 pub use server::Server;
 pub use settings::Sources;

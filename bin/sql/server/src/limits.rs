@@ -16,6 +16,12 @@ pub const SQL_IDLE_MAX: Duration = Duration::from_secs(300);
 pub const SQL_BODY_BYTES_MAX: usize = 1024 * 1024;
 /// Bytes of all large bodies that the server holds. Further requests wait.
 pub const SQL_BODIES_BYTES_MAX: usize = 32 * SQL_BODY_BYTES_MAX;
+/// Bytes of memory of a small request. Only such requests may use the last quarter of the memory that requests share.
+pub const SQL_SMALL_REQUEST_BYTES_MAX: usize = 512 * 1024;
+/// Bytes of memory of a medium request. Larger ones may use only five eighths of the memory that requests share.
+pub const SQL_MEDIUM_REQUEST_BYTES_MAX: usize = 4 * 1024 * 1024;
+/// A request that has lacked memory for so long gets status 429.
+pub const SQL_MEMORY_WAIT_MAX: Duration = Duration::from_secs(2);
 /// Statements in one request. The server runs none of a longer request.
 pub const SQL_STATEMENTS_MAX: usize = 2000;
 /// Bytes of the answers to one request's statements. The server then runs no further statement of it.

@@ -9,7 +9,8 @@
 //! checksums at the start, and replaces it with an empty one after any error.
 //!
 //! The limit is for the whole process. Beside the program's own needs, it has six *shares*. One is the cache of the file, and the
-//! queries divide another for their buffers. The rest is for requests in flight, and for memory that the allocator has not returned.
+//! queries divide another for their buffers. HTTP requests and their answers have three. The last is for requests to the brokers,
+//! and for memory that the allocator has not returned.
 
 mod file;
 mod query_store;
@@ -98,6 +99,11 @@ impl Stores {
         }
         file.clone()
     }
+}
+
+/// The memory that all HTTP requests and their answers share.
+pub(crate) fn request_bytes(memory_bytes: usize) -> usize {
+    3 * share_of(memory_bytes)
 }
 
 fn share_of(memory_bytes: usize) -> usize {

@@ -7,7 +7,7 @@ use crate::error::{ApiError, Code};
 use crate::settings::Endpoint;
 use http_body_util::BodyExt;
 use hyper::Request;
-use hyper::client::conn::http1::{SendRequest, handshake};
+use hyper::client::conn::http1::{Builder, SendRequest};
 use hyper::header::{ACCEPT, AUTHORIZATION, CONNECTION, CONTENT_TYPE, HOST, TRANSFER_ENCODING};
 use hyper::http::request::Parts;
 use hyper_util::rt::TokioIo;
@@ -19,6 +19,8 @@ use tokio::time::timeout;
 
 /// Marks a forwarded request, so that two standbys never pass it back and forth.
 pub const FORWARDED: &str = "x-ottla-forwarded";
+/// Bytes of the buffer for each direction.
+pub const BUFFER_BYTES: usize = 32 * 1024;
 const CONNECT_MAX: Duration = Duration::from_secs(5);
 
 pub struct Upstream {
@@ -34,7 +36,8 @@ impl Upstream {
         replaced: impl Future<Output = ()> + Send + 'static,
     ) -> io::Result<Upstream> {
         let transport = timeout(CONNECT_MAX, open(active, tls)).await??;
-        let (requests, connection) = handshake(TokioIo::new(transport)).await.map_err(io::Error::other)?;
+        let handshake = Builder::new().max_buf_size(BUFFER_BYTES).handshake(TokioIo::new(transport));
+        let (requests, connection) = handshake.await.map_err(io::Error::other)?;
         tokio::spawn(async move {
             tokio::select! { _ = connection => {}, () = replaced => {} }
         });

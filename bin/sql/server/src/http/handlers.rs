@@ -2,9 +2,10 @@
 
 use super::lines::Lines;
 use super::route::Route;
-use super::{Api, Call, about, blocking, permit};
+use super::{Api, Call, about, blocking, permit, reply};
 use crate::error::{ApiError, Code};
 use crate::limits::SQL_INSERT_STREAMS_MAX;
+use crate::memory::Room;
 use crate::statements::{self, Session};
 use crate::streams::{self, Framing, Outlet};
 use crate::{dead_letters, metrics};
@@ -17,33 +18,38 @@ use serde_json::{Value, json};
 pub(super) async fn handle(api: &Api, call: &mut Call) -> Result<Response<Body>, ApiError> {
     let (service, user, body, started) = (api.service.clone(), call.user.clone(), call.bytes.clone(), api.started);
     let ok = |value: Value| Body::json(StatusCode::OK, &value);
+    let room = call.room.clone();
     match &call.route {
         Route::Info => Ok(ok(about::info(&service))),
         Route::Health => Ok(about::health(&service)),
         Route::Metadata => Ok(ok(about::metadata(&service))),
         Route::MetadataId => Ok(ok(about::metadata(&service)["clusterId"].take())),
-        Route::Statuses => Ok(ok(about::statuses(&service, &user))),
-        Route::Status(id) => about::status(&service, &user, id).map(ok),
+        Route::Statuses => reply::json(&room, &about::statuses(&service, &user)),
+        Route::Status(id) => reply::json(&room, &about::status(&service, &user, id)?),
         Route::Metrics => {
-            let page = blocking(&api.handlers, move || metrics::page(&service, &user, started)).await?;
-            Ok(Body::whole(StatusCode::OK, CONTENT_TYPE, page))
+            let page = blocking(&api.handlers, move || room.meter(|| metrics::page(&service, &user, started))).await?;
+            reply::text(&call.room, CONTENT_TYPE, page + &api.budget.metrics())
         }
         Route::Ksql => {
-            let execute = move || {
+            let execute = move |room: &Room| {
                 let body = object(&body)?;
                 let session = Session::new(service, user, &body)?;
                 let script = session.parse(&body)?;
-                Ok(ok(statements::execute(session, &script)?.into()))
+                drop(body);
+                statements::execute(session, &script, room)
             };
-            blocking(&api.handlers, execute).await
+            let entities = blocking(&api.handlers, move || room.meter(|| execute(&room))).await?;
+            Ok(reply::entities(&call.room, entities))
         }
         Route::Query | Route::QueryStream => {
             let query = move |outlet: &mut Outlet| {
                 let body = object(&body)?;
                 let session = Session::new(service, user, &body)?;
-                streams::query(&session, &session.parse(&body)?, outlet)
+                let statements = session.parse(&body)?;
+                drop(body);
+                streams::query(&session, &statements, outlet)
             };
-            Outlet::stream(framing(call), permit(&api.handlers).await?, query).await
+            Outlet::stream(framing(call), permit(&api.handlers).await?, room, query).await
         }
         Route::InsertsStream => inserts(api, call).await,
         Route::CloseQuery => {
@@ -57,7 +63,8 @@ pub(super) async fn handle(api: &Api, call: &mut Call) -> Result<Response<Body>,
             Ok(Body::text(StatusCode::OK, ""))
         }
         Route::Replay => {
-            let letters = blocking(&api.handlers, move || dead_letters::replay(&service, &user, &query_id(&body)?)).await?;
+            let id = query_id(&body)?;
+            let letters = blocking(&api.handlers, move || room.meter(|| dead_letters::replay(&service, &user, &id))).await?;
             Ok(ok(json!({ "replayed": letters.finished - letters.skipped, "skipped": letters.skipped })))
         }
     }
@@ -68,12 +75,13 @@ async fn inserts(api: &Api, call: &mut Call) -> Result<Response<Body>, ApiError>
     let permit = api.insert_streams.clone().try_acquire_owned().map_err(busy)?;
     let (service, user, mut lines) = (api.service.clone(), call.user.clone(), Lines::new(call.take_body()));
     let insert = move |outlet: &mut Outlet| {
+        outlet.is_acknowledging = true;
         let mut first = lines.next().transpose()?.unwrap_or_default().into_iter();
         let arguments = object(&first.next().unwrap_or_default())?;
         let session = Session::new(service, user, &arguments)?;
         streams::insert_rows(&session, &arguments, [Ok(first.collect())].into_iter().chain(lines), outlet)
     };
-    Outlet::stream(framing(call), permit, insert).await
+    Outlet::stream(framing(call), permit, call.room.clone(), insert).await
 }
 
 /// The first known media type in `Accept` chooses the form.

@@ -3,6 +3,7 @@
 use super::AnyBody;
 use crate::error::{ApiError, Code};
 use crate::limits::{SQL_BODY_BYTES_MAX, SQL_IDLE_MAX};
+use crate::memory;
 use http_body_util::BodyExt;
 use tokio::runtime::Handle;
 use tokio::time::timeout;
@@ -24,6 +25,7 @@ impl Lines {
     fn read(&mut self) -> Result<Vec<Vec<u8>>, ApiError> {
         let mut lines = Vec::new();
         while let Some(body) = self.body.as_mut().filter(|_| lines.is_empty()) {
+            memory::settle()?;
             let frame = self.runtime.block_on(async { timeout(SQL_IDLE_MAX, body.frame()).await });
             let bytes =
                 match frame.map_err(|_| Code::Timeout.error(format!("No row came for {} seconds.", SQL_IDLE_MAX.as_secs())))? {
@@ -42,6 +44,7 @@ impl Lines {
                     lines.extend(Some(std::mem::take(&mut self.open)).filter(|line| !line.trim_ascii().is_empty()));
                 }
             }
+            memory::unmetered(|| drop(bytes));
         }
         Ok(lines)
     }

@@ -23,6 +23,8 @@ use tokio::time::{sleep, timeout};
 
 /// Pause after a failed accept.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
+/// Bytes of a body that an HTTP/2 client may send before the server reads them.
+pub(super) const WINDOW_BYTES: u32 = 64 * 1024;
 
 /// A connection with or without TLS.
 pub trait Transport: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -80,6 +82,8 @@ async fn serve(transport: Box<dyn Transport>, api: Arc<Api>) {
         .http2()
         .max_concurrent_streams(SQL_CONNECTION_REQUESTS_MAX)
         .max_header_list_size(SQL_HEAD_BYTES_MAX)
+        .initial_stream_window_size(WINDOW_BYTES)
+        .initial_connection_window_size(4 * WINDOW_BYTES)
         .max_send_buf_size(4 * SQL_PIECE_BYTES_MAX);
     let mut connection = pin!(builder.serve_connection(TokioIo::new(transport), service));
     while timeout(SQL_IDLE_MAX, connection.as_mut()).await.is_err() {

@@ -7,6 +7,7 @@ mod guard;
 mod handlers;
 mod lines;
 mod listener;
+mod reply;
 mod route;
 mod tls;
 
@@ -16,19 +17,21 @@ use crate::limits::{
     SQL_WAIT_MAX,
 };
 use crate::logins::Logins;
+use crate::memory::{Budget, Lease, Room};
 use crate::service::{Role, Service};
 use crate::settings::Endpoint;
-use crate::threads;
 use crate::user::User;
+use crate::{store, threads};
 use bytes::Bytes;
 use forward::{FORWARDED, Upstream};
 use guard::Guard;
 use http_body_util::BodyExt;
 use http_body_util::combinators::BoxBody;
-use hyper::body::Incoming;
+use hyper::body::{Body as _, Incoming};
 use hyper::header::{AUTHORIZATION, CACHE_CONTROL, HeaderValue, WWW_AUTHENTICATE, X_CONTENT_TYPE_OPTIONS};
 use hyper::http::request::Parts;
 use hyper::{Request, Response, StatusCode};
+use ottla_web::http::limits::BODY_MAX;
 use ottla_web::http::{Body, read_body};
 use route::Route;
 use std::sync::Arc;
@@ -41,6 +44,8 @@ use tokio::time::{sleep, timeout};
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 /// A request waits only so long if the server knows why it is not ready.
 const PROBLEM_WAIT: Duration = Duration::from_secs(5);
+/// Bytes of the head, the task and the buffers of an open request.
+const REQUEST_BYTES: usize = 48 * 1024;
 
 type AnyBody = BoxBody<Bytes, hyper::Error>;
 type Answer = Response<AnyBody>;
@@ -55,6 +60,7 @@ struct Api {
     handlers: Arc<Semaphore>,
     insert_streams: Arc<Semaphore>,
     body_bytes: Semaphore,
+    budget: Arc<Budget>,
     started: SystemTime,
 }
 
@@ -63,6 +69,7 @@ struct Call {
     head: Parts,
     route: Route,
     user: Arc<User>,
+    room: Room,
     bytes: Bytes,
     /// The body of `/inserts-stream`, which need not end.
     stream: Option<AnyBody>,
@@ -91,6 +98,7 @@ pub fn serve(listener: std::net::TcpListener, service: &Arc<Service>) -> Result<
         handlers: Arc::new(Semaphore::new(SQL_HANDLERS_MAX)),
         insert_streams: Arc::new(Semaphore::new(SQL_INSERT_STREAMS_MAX)),
         body_bytes: Semaphore::new(SQL_BODIES_BYTES_MAX),
+        budget: Budget::new(store::request_bytes(settings.state_memory_bytes)),
         started: SystemTime::now(),
     });
     let mut builder = tokio::runtime::Builder::new_current_thread();
@@ -102,10 +110,11 @@ pub fn serve(listener: std::net::TcpListener, service: &Arc<Service>) -> Result<
 
 impl Api {
     async fn answer(&self, request: Request<Incoming>) -> Answer {
-        let mut answer = self.try_answer(request).await.unwrap_or_else(|error| {
-            let status = StatusCode::from_u16(error.code.status()).expect("each code begins with a status");
-            Body::json(status, &error.to_json()).map(boxed)
-        });
+        let (head, body) = request.into_parts();
+        let route = self.guard.check(&head).and_then(|()| Route::of(&head));
+        let room = self.budget.room(matches!(route, Ok(Route::Query | Route::QueryStream | Route::InsertsStream)));
+        let outcome = async { self.try_answer(head, route?, body, &room).await };
+        let mut answer = outcome.await.unwrap_or_else(|error| reply::error(&room, error).map(boxed));
         if answer.status() == StatusCode::UNAUTHORIZED {
             answer
                 .headers_mut()
@@ -116,21 +125,38 @@ impl Api {
         answer
     }
 
-    async fn try_answer(&self, request: Request<Incoming>) -> Result<Answer, ApiError> {
-        let (head, body) = request.into_parts();
-        self.guard.check(&head)?;
-        let route = Route::of(&head)?;
+    async fn try_answer(&self, head: Parts, route: Route, body: Incoming, room: &Room) -> Result<Answer, ApiError> {
+        let announced = body.size_hint().exact().and_then(|bytes| usize::try_from(bytes).ok()).unwrap_or(SQL_BODY_BYTES_MAX);
+        let unread = announced.min(listener::WINDOW_BYTES as usize);
+        // The probes of a container platform must pass even a full server.
+        let is_probe = route.is_public() && announced == 0;
+        let open = match if is_probe { Ok(room.overbook(0)) } else { room.lease(REQUEST_BYTES + unread) } {
+            Ok(lease) => lease,
+            Err(error) if route == Route::InsertsStream => return Err(error),
+            Err(error) => return Err(discard(body, error).await),
+        };
         let is_open = route.is_public() || !self.service.settings.needs_login();
         let user = if is_open { self.service.own.clone() } else { self.log_in(&head).await? };
-        let ((bytes, _room), stream) = if route == Route::InsertsStream {
-            ((Bytes::new(), None), Some(body.boxed()))
+        let (mut call, _rest, _place);
+        if route == Route::InsertsStream {
+            call = Call { head, route, user, room: room.clone(), bytes: Bytes::new(), stream: Some(body.boxed()) };
         } else {
-            (read_body(body, SQL_BODY_BYTES_MAX, &self.body_bytes).await?, None)
-        };
-        let (mut call, start) = (Call { head, route, user, bytes, stream }, Instant::now());
+            _rest = match room.await_lease(if announced > SQL_BODY_BYTES_MAX { 0 } else { announced - unread }).await {
+                Ok(lease) => lease,
+                Err(error) => return Err(discard(body, error).await),
+            };
+            let bytes;
+            (bytes, _place) = read_body(body, SQL_BODY_BYTES_MAX, &self.body_bytes).await?;
+            call = Call { head, route, user, room: room.clone(), bytes, stream: None };
+        }
+        Ok(holding(self.await_answer(&mut call).await?, open))
+    }
+
+    async fn await_answer(&self, call: &mut Call) -> Result<Answer, ApiError> {
+        let start = Instant::now();
         loop {
             let patience = if self.service.view().problem().is_some() { PROBLEM_WAIT } else { SQL_WAIT_MAX };
-            match self.dispatch(&mut call).await {
+            match self.dispatch(call).await {
                 Err(error) if error.code == Code::NotReady && start.elapsed() < patience => sleep(LOOK_EVERY).await,
                 outcome => return outcome,
             }
@@ -172,14 +198,30 @@ impl Api {
         };
         let unreachable =
             |error| Code::NotReady.error(format!("This server stands by, and can't reach the active server {active}: {error}."));
+        let buffers = call.room.await_lease(4 * forward::BUFFER_BYTES).await?;
         let upstream = Upstream::connect(&active, self.tls.as_ref(), replaced).await.map_err(unreachable)?;
         let body = call.take_body();
-        upstream.forward(&call.head, body).await
+        Ok(holding(upstream.forward(&call.head, body).await?, buffers))
     }
 }
 
 fn boxed(body: Body) -> AnyBody {
     body.map_err(|never| match never {}).boxed()
+}
+
+/// Keeps the lease until the answer ends.
+fn holding(answer: Answer, lease: Lease) -> Answer {
+    let hold = move |error| {
+        let _held = &lease;
+        error
+    };
+    answer.map(|body| body.map_err(hold).boxed())
+}
+
+/// Reads the body of a refused request. Many clients see no answer if the server closes the connection while they send.
+async fn discard(mut body: Incoming, refusal: ApiError) -> ApiError {
+    let _ = timeout(BODY_MAX, async { while let Some(Ok(_)) = body.frame().await {} }).await;
+    refusal
 }
 
 async fn permit(limit: &Arc<Semaphore>) -> Result<OwnedSemaphorePermit, ApiError> {

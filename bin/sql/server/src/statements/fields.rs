@@ -1,5 +1,7 @@
 //! Columns, types and windows as ksqlDB's REST API writes them.
 
+use super::text;
+use crate::memory;
 use ottla_sql_engine::{KeyWindow, Source, SourceKind, WindowKind};
 use ottla_sql_language::{Column, SqlType};
 use serde_json::{Value, json};
@@ -20,18 +22,25 @@ pub fn window_name(window: &KeyWindow) -> &'static str {
 }
 
 pub fn of_source(source: &Source) -> Value {
+    if memory::is_refused() {
+        return Value::Null;
+    }
     let keys = source.key.iter().map(|column| merge(field(column), json!({ "type": "KEY" })));
     let headers =
         source.headers.iter().map(|header| merge(field(&header.column), json!({ "type": "HEADER", "headerKey": header.key })));
-    keys.chain(source.value.iter().map(field)).chain(headers).collect()
+    text::packed(&keys.chain(source.value.iter().map(field)).chain(headers).collect())
 }
 
 pub fn field(column: &Column) -> Value {
     json!({ "name": column.name, "schema": schema(&column.sql_type) })
 }
 
+/// Types share their parts, and the answer repeats each. So a short statement can ask for a huge one.
 #[expect(clippy::wildcard_enum_match_arm, reason = "the other types have only a name")]
 pub fn schema(sql_type: &SqlType) -> Value {
+    if memory::is_refused() {
+        return Value::Null;
+    }
     let mut info = json!({ "type": sql_type.base_name(), "fields": null, "memberSchema": null });
     match sql_type {
         SqlType::Decimal { precision, scale } => info["parameters"] = json!({ "precision": precision, "scale": scale }),
@@ -40,7 +49,7 @@ pub fn schema(sql_type: &SqlType) -> Value {
         SqlType::Struct(fields) => info["fields"] = fields.iter().map(field).collect(),
         _ => {}
     }
-    info
+    text::packed(&info)
 }
 
 /// An object with the members of both. The second one wins.

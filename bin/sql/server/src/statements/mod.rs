@@ -13,6 +13,7 @@ mod fields;
 mod inserter;
 mod session;
 mod show;
+mod text;
 mod visibility;
 
 pub use inserter::Inserter;
@@ -22,15 +23,17 @@ pub use visibility::Visibility;
 use crate::commands::CommandWriter;
 use crate::error::{ApiError, Code};
 use crate::limits::SQL_ANSWER_BYTES_MAX;
+use crate::memory::{self, Room};
 use crate::threads::lock;
+use bytes::Bytes;
 use facts::ClusterFacts;
 use ottla_sql_engine::{Catalog, Planned};
 use ottla_sql_language::Error;
 use ottla_sql_language::ast::{Assertion, Statement, StatementKind};
 use serde_json::{Value, json};
 
-/// Returns ksqlDB's *entities*: one answer for each statement that has one.
-pub fn execute(mut session: Session, statements: &[Statement]) -> Result<Vec<Value>, ApiError> {
+/// Returns ksqlDB's *entities*: one answer for each statement that has one, as JSON text.
+pub fn execute(mut session: Session, statements: &[Statement], room: &Room) -> Result<Vec<Bytes>, ApiError> {
     let locate = |error: ApiError, statement: &Statement| error.or_at(statement.position).in_statement(&statement.text);
     let mut trial = DryRun {
         catalog: session.service.metastore().catalog.clone(),
@@ -40,26 +43,64 @@ pub fn execute(mut session: Session, statements: &[Statement]) -> Result<Vec<Val
     };
     statements.iter().try_for_each(|statement| trial.check(statement).map_err(|error| locate(error, statement)))?;
     let writer = if trial.has_change { Some(session.service.writer()?) } else { session.service.view().active_writer() };
+    drop(trial);
     let (mut entities, mut bytes, mut inserter) = (Vec::new(), 0, Inserter::new(&session));
-    for statement in statements {
+    for (place, statement) in statements.iter().enumerate() {
         let outcome = if bytes > SQL_ANSWER_BYTES_MAX {
             Err(Code::TooLarge
                 .error(format!("The answers have over {SQL_ANSWER_BYTES_MAX} bytes. Send the other statements apart.")))
         } else {
-            run(&mut session, writer.as_deref(), &mut inserter, statement)
+            memory::check().and_then(|()| run(&mut session, writer.as_deref(), &mut inserter, statement))
         };
-        match outcome {
-            Ok(None) => {}
-            Ok(Some(mut entity)) => {
-                entity["statementText"] = json!(statement.text);
-                entity["warnings"] = entity.get("warnings").cloned().unwrap_or_else(|| json!([]));
-                bytes += entity.to_string().len();
-                entities.push(entity);
-            }
-            Err(error) => return Err(locate(error, statement).after(entities)),
+        match outcome.and_then(|entity| entity.map(|entity| text_of(entity, statement, room)).transpose()) {
+            Ok(entity) => entities.extend(entity.inspect(|text| bytes += text.len())),
+            Err(error) => return Err(after(locate(error, statement), &statements[..place], entities)),
         }
     }
     Ok(entities)
+}
+
+/// A statement that has taken effect always gets its answer.
+fn text_of(mut entity: Value, statement: &Statement, room: &Room) -> Result<Bytes, ApiError> {
+    entity["statementText"] = json!(statement.text);
+    entity["warnings"] = entity.get("warnings").cloned().unwrap_or_else(|| json!([]));
+    if has_effect(statement) {
+        return Ok(room.copy(text::of(&entity).as_bytes()));
+    }
+    memory::check()?;
+    let text = text::of(&entity);
+    drop(entity);
+    memory::keep(room, text.into_bytes())
+}
+
+/// Many clients show only the message of an error, and `INSERT … VALUES` has no entity. So the message tells what has run.
+fn after(mut error: ApiError, earlier: &[Statement], entities: Vec<Bytes>) -> ApiError {
+    if earlier.iter().any(has_effect) {
+        error.message += &match earlier.len() {
+            1 => "\nThe first statement of the request has taken effect.".to_owned(),
+            count => format!("\nThe first {count} statements of the request have taken effect."),
+        };
+    }
+    error.entities = entities;
+    error
+}
+
+/// Whether the statement can change something that outlasts the request.
+fn has_effect(statement: &Statement) -> bool {
+    !matches!(
+        statement.kind,
+        StatementKind::Show { .. }
+            | StatementKind::Describe { .. }
+            | StatementKind::DescribeAll { .. }
+            | StatementKind::DescribeFunction(_)
+            | StatementKind::Explain(_)
+            | StatementKind::ExplainQuery(_)
+            | StatementKind::Assert(_)
+            | StatementKind::Set { .. }
+            | StatementKind::Unset(_)
+            | StatementKind::Define { .. }
+            | StatementKind::Undefine(_)
+    )
 }
 
 struct DryRun {
@@ -132,7 +173,7 @@ fn run(
         (StatementKind::Describe { name, extended }, _) => describe::one(session, name, (*extended).into())?,
         (StatementKind::DescribeAll { kind, extended }, _) => describe::all(session, *kind, (*extended).into())?,
         (StatementKind::DescribeFunction(name), _) => describe::function(name)?,
-        (StatementKind::Assert(assertion), _) => assertion::check(session, assertion)?,
+        (StatementKind::Assert(assertion), _) => memory::settle().and_then(|()| assertion::check(session, assertion))?,
         _ => return run_planned(session, writer, inserter, statement),
     }))
 }
@@ -145,7 +186,7 @@ fn run_planned(
 ) -> Result<Option<Value>, ApiError> {
     let keeps_catalog =
         matches!(statement.kind, StatementKind::InsertValues(_) | StatementKind::Explain(_) | StatementKind::ExplainQuery(_));
-    let _changing = (!keeps_catalog).then(|| lock(&session.service.changing));
+    let _changing = (!keeps_catalog).then(|| memory::settle().map(|()| lock(&session.service.changing))).transpose()?;
     let metastore = session.service.metastore();
     match session.plan(&metastore.catalog, statement, &mut session.facts())? {
         Planned::Change(change) => {

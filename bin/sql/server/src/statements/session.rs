@@ -3,6 +3,7 @@
 use super::facts::ClusterFacts;
 use crate::error::{ApiError, Code};
 use crate::limits::SQL_STATEMENTS_MAX;
+use crate::memory;
 use crate::registry::SchemaRegistry;
 use crate::service::Service;
 use crate::settings::properties;
@@ -24,6 +25,8 @@ pub struct Session {
     pub overrides: Properties,
     pub variables: Variables,
     pub started: Instant,
+    /// The client takes items with warnings between the rows of a query.
+    pub wants_warnings: bool,
 }
 
 impl Session {
@@ -41,6 +44,7 @@ impl Session {
             overrides,
             variables,
             started: Instant::now(),
+            wants_warnings: body["warnings"] == true,
         })
     }
 
@@ -50,6 +54,7 @@ impl Session {
         let (mut statements, mut variables, mut bytes) = (Vec::new(), self.variables.clone(), 0);
         for piece in split(text) {
             let statement = piece.parse(&mut variables).map_err(|error| ApiError::from(error).in_statement(piece.text))?;
+            memory::check()?;
             bytes += statement.text.len();
             if statements.len() == SQL_STATEMENTS_MAX || bytes > SCRIPT_BYTES_MAX {
                 return Err(Code::TooLarge.error(format!(
@@ -71,7 +76,9 @@ impl Session {
     }
 
     pub fn plan(&self, catalog: &Catalog, statement: &Statement, facts: &mut ClusterFacts) -> Result<Planned, ApiError> {
-        catalog.plan(statement, &self.properties(), facts).map_err(|error| facts.take_failure().unwrap_or_else(|| error.into()))
+        let planned = catalog.plan(statement, &self.properties(), facts);
+        memory::check()?;
+        planned.map_err(|error| facts.take_failure().unwrap_or_else(|| error.into()))
     }
 
     /// Runs `SET`, `UNSET`, `DEFINE` or `UNDEFINE`. Returns false for all other statements.
