@@ -1,6 +1,7 @@
 //! Tests clusters in Kafka's shapes: nodes with one role, replication through the inter-broker listener, and logins in place of
 //! the cluster's secret.
 
+use crate::broker::http::Http;
 use crate::broker::{Broker, Process, folder, free_port, ottla};
 use crate::tls::{eventually, stores};
 use std::io::{Read, Write};
@@ -236,6 +237,51 @@ fn the_login_of_a_super_user_replaces_the_secret_and_that_of_a_client_does_not()
         cluster.outsider(&login("alice", "User:one;User:alice")).logs("the brokers' SASL login replaces the secret");
         assert!(!one.log().contains("connected to broker 9"));
     }
+}
+
+#[test]
+fn an_open_controller_behind_brokers_with_logins_is_reported_everywhere_and_a_closed_one_nowhere() {
+    const SETTING: &str = "ottla.cluster.secret";
+    let secret = "ottla.cluster.secret=the secret of this test\n";
+    let check = |file: PathBuf| {
+        let output =
+            ottla().args(["config", "check"]).arg(&file).env("KAFKA_LOG_DIRS", file.with_file_name("data")).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).contains(SETTING)
+    };
+    for (name, of_controller, of_broker, is_open) in [
+        ("back-open", "", login("one", "User:one"), true),
+        ("back-secret", secret, login("one", "User:one") + secret, false),
+        ("back-closed", "ottla.cluster.open=false", login("one", "User:one") + "ottla.cluster.open=false\n", false),
+        ("back-unchecked", "", String::new(), false),
+    ] {
+        let cluster = Cluster::new(name, ["PLAINTEXT", if of_broker.is_empty() { "PLAINTEXT" } else { "SASL_PLAINTEXT" }]);
+        let [console, metrics] = [free_port(), free_port()].map(|port| format!("127.0.0.1:{port}"));
+        let http = format!("ottla.console.listener={console}\nottla.metrics.listener={metrics}\nottla.console.anonymous=read");
+        let (controller, (broker, _)) = (cluster.controller(of_controller), cluster.broker(2, &(of_broker + &http)));
+        broker.print(&["topic", "create", "t"]);
+        if is_open {
+            logs(&broker, "controller 1 demands no secret or login");
+        }
+        let metric = if is_open { "\nottla_open_controllers 1\n" } else { "\nottla_open_controllers 0\n" };
+        assert!(Http::at(&metrics).get("/metrics").text().contains(metric), "{name}");
+        let advice = Http::at(&console).get("/api/cluster").ok()["advice"].to_string();
+        let doctor = broker.print(&["doctor", "connect"]);
+        let warns = broker.log().contains("This broker checks its clients");
+        let said = [advice.contains(SETTING), doctor.contains(SETTING), warns, check(broker.folder.join("file"))];
+        assert_eq!(said, [is_open; 4], "{name}: {advice} {doctor}");
+        assert_eq!(check(controller.1.join("file")), of_controller.is_empty(), "{name}");
+    }
+}
+
+#[test]
+fn a_listener_that_only_the_login_protects_names_the_login_in_both_logs() {
+    let cluster = Cluster::new("login-named", ["SASL_PLAINTEXT", "SASL_PLAINTEXT"]);
+    let (one, _) = cluster.broker(1, &login("one", "User:one"));
+    let settings = cluster.settings(9, (free_port(), &Tap::new()), "").replace(":SASL_PLAINTEXT", ":PLAINTEXT");
+    Node::start("login-named-outsider", &settings).logs("it demands the brokers' SASL login and this broker has none");
+    logs(&one, "this broker demands the brokers' SASL login and it has none");
+    assert!(!one.log().contains("has a cluster secret"));
 }
 
 #[test]

@@ -53,6 +53,7 @@ mod metrics;
 #[cfg(test)]
 mod metrics_tests;
 mod notices;
+mod open_controllers;
 pub(crate) mod parking;
 mod peers;
 mod quotas;
@@ -92,6 +93,8 @@ pub use damage_orders::DamageMetrics;
 pub use group_lag::GroupMetrics;
 pub use metrics::{BrokerMetrics, ReplicaMetrics, TopicMetrics};
 pub use notices::Notices;
+#[doc(hidden)]
+pub use open_controllers::{OPEN_CONTROLLERS, OPEN_DANGER, OPEN_REMEDY};
 pub use recovery::Recovery;
 pub use replica_news::{ReplicaChange, ReplicaNews};
 pub use sharing::{ShareGroupMetrics, ShareMetrics};
@@ -176,6 +179,8 @@ pub struct Broker {
     notices: Notices,
     /// Brokers to which this one has connections.
     peers_up: SortedSet<BrokerId>,
+    /// Controllers that admit any program as a broker, as the host has seen.
+    open_controllers: Vec<BrokerId>,
     stopping: Stopping,
     farewells: farewell::Farewells,
     /// Elections that this broker won, over all logs.

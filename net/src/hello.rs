@@ -11,7 +11,7 @@
 //!         | from version 4 on: length u16, address of the sender's controller listener
 //!         | length u16, address of its inter-broker listener, if it accepts brokers there | fields of later versions |
 //! flags   1 has a key, 2 is only a controller, 4 keeps records off its controller listener, 8 needs return connections,
-//!         16 this is a return connection
+//!         16 this is a return connection, 32 its key is a SASL login, 64 its controller listener admits any broker
 //! ```
 //!
 //! Each broker lists the protocol versions that it speaks in its first message (the *hello*), and both use the highest common
@@ -36,6 +36,8 @@ const FLAG_CONTROLLER: u8 = 2;
 const FLAG_INTER_BROKER: u8 = 4;
 const FLAG_NEEDS_RETURN: u8 = 8;
 const FLAG_RETURN: u8 = 16;
+const FLAG_LOGIN: u8 = 32;
+const FLAG_OPEN: u8 = 64;
 pub(crate) const CRC_BYTES: usize = 4;
 
 /// The versions that a broker speaks.
@@ -59,6 +61,10 @@ pub(crate) struct Hello {
     /// Different in every hello, so that nobody can replay a proof.
     pub(crate) random: [u8; 16],
     pub(crate) has_secret: bool,
+    /// Its key is that of a SASL login. Only the words of a refusal depend on this.
+    pub(crate) has_login: bool,
+    /// Its controller listener admits brokers from any machine without a proof. Only warnings depend on this.
+    pub(crate) is_open_to_all: bool,
     pub(crate) cluster_id: String,
     /// Where the sender listens, so that a broker that does not know it yet can connect back. May be empty.
     pub(crate) address: String,
@@ -114,6 +120,8 @@ impl Hello {
             birth,
             random,
             has_secret,
+            has_login: false,
+            is_open_to_all: false,
             cluster_id,
             address,
             inter_broker: String::new(),
@@ -145,6 +153,8 @@ impl Hello {
             (self.role == Role::GuardedBroker, FLAG_INTER_BROKER),
             (self.needs_return, FLAG_NEEDS_RETURN),
             (self.is_return, FLAG_RETURN),
+            (self.has_login, FLAG_LOGIN),
+            (self.is_open_to_all, FLAG_OPEN),
         ];
         bytes.put_u8(flags.into_iter().filter_map(|(is_set, flag)| is_set.then_some(flag)).sum());
         bytes.put_u16_le(0);
@@ -218,6 +228,8 @@ impl Hello {
             birth,
             random,
             has_secret,
+            has_login: flags & FLAG_LOGIN != 0,
+            is_open_to_all: flags & FLAG_OPEN != 0,
             cluster_id,
             address,
             inter_broker,
@@ -240,6 +252,12 @@ impl Hello {
         }
         if self.has_secret != ours.has_secret {
             let (with, without) = if self.has_secret { ("it", "this broker") } else { ("this broker", "it") };
+            if self.has_login || ours.has_login {
+                return Err(format!(
+                    "{with} demands the brokers' SASL login and {without} has none; give all brokers the same user and password, \
+                     or a PLAIN user of super.users"
+                ));
+            }
             return Err(format!(
                 "{with} has a cluster secret and {without} has none; set the same ottla.cluster.secret or ottla.cluster.secret.file on all brokers"
             ));
@@ -373,6 +391,9 @@ mod tests {
         let to_older = hello().check(&Hello { is_gateway: true, ..ours.clone() });
         assert!(to_older.is_err_and(|reason| reason.starts_with("it runs an earlier release, which the console")));
         says(Hello { to: BrokerId(3), ..hello() }, "it looks for broker 3, this is broker 2");
+        let login = Hello::decode(&Hello { has_login: true, is_open_to_all: true, ..hello() }.encode()).expect("a hello");
+        let refusal = Hello { has_secret: false, ..hello() }.check(&login).expect_err("it has no key");
+        assert!(login.is_open_to_all && refusal.contains("the brokers' SASL login") && !refusal.contains("secret"), "{refusal}");
         says(Hello { has_secret: false, ..hello() }, "this broker has a cluster secret and it has none; set the same");
         says(Hello { birth: ClusterBirth(6), ..hello() }, "its data is of another cluster with the same cluster.id");
         assert_eq!(Hello { birth: ClusterBirth(0), ..hello() }.check(&ours), Ok(()), "an empty data folder joins");

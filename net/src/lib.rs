@@ -52,6 +52,8 @@ pub use hello::{decode_frame, encode_frame};
 pub use host::{Disk, Host, Reader, Writer};
 pub use inbox::{Inbox, InboxReceiver, Lookout};
 pub use metrics::{ClientMetrics, DiskMetrics, Glance, NodeMetrics, PeerMetrics};
+#[doc(hidden)]
+pub use node::OpenControllers;
 pub use node::{Ended, Machine, Node, NodeSettings, RemoteStore, Stores};
 pub use peer::{Gateway, GatewaySettings, PeerBook, Peers, Question, Ticket, identity_at};
 pub use reception::{Passwords, Reception, ReceptionSettings};

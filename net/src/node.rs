@@ -9,12 +9,14 @@ mod gateway;
 mod inputs;
 mod look;
 mod machine;
+mod open_controllers;
 mod remote;
 mod start;
 mod stop;
 mod stores;
 
 pub use machine::Machine;
+pub use open_controllers::OpenControllers;
 pub use remote::RemoteStore;
 pub use start::NodeSettings;
 pub use stores::Stores;
@@ -62,6 +64,7 @@ pub struct Node<H: Host, M = Box<Broker>> {
     audit: Logger,
     timeline: Box<dyn FnMut(Recorded)>,
     stores: Option<Box<dyn Stores>>,
+    open_controllers: core::cell::OnceCell<(OpenControllers, Logger)>,
 }
 
 impl<H: Host, M: Machine> Node<H, M> {

@@ -43,7 +43,7 @@ use crate::metrics::PeerMetrics;
 use crate::outbox::Outbox;
 use crate::secret::{Purpose, Secret};
 use crate::strangers::Strangers;
-use crate::topology::{PeerListener, Topology};
+use crate::topology::{PeerListener, Topology, Unproven};
 use crate::voter_addresses::VoterAddresses;
 use accepting::{accept, receive_all};
 use bytes::Bytes;
@@ -134,6 +134,8 @@ struct Link {
     is_broker: Cell<bool>,
     /// The present connections to the peer must carry no records.
     is_only_for_metadata: Cell<bool>,
+    /// The peer's last hello has said that it admits any program as a broker.
+    is_open_to_all: Cell<bool>,
     returns: Returns,
     standing: Cell<Standing>,
     control: Outbox,
@@ -266,6 +268,12 @@ impl Peers {
         }
     }
 
+    /// The connected peers whose controller listeners admit any program as a broker.
+    pub(crate) fn open_controllers(&self) -> Vec<BrokerId> {
+        let links = self.0.links.borrow();
+        links.iter().filter(|(_, link)| link.is_open_to_all.get() && link.control.is_open()).map(|(peer, _)| *peer).collect()
+    }
+
     /// The node has taken a frame of `bytes` out of the inbox.
     pub fn taken(&self, from: BrokerId, bytes: usize) {
         self.0.bytes_in.set(self.0.bytes_in.get() + bytes as u64);
@@ -311,6 +319,7 @@ impl Peers {
                 (true, true) => Role::GuardedBroker,
             },
             needs_return: topology.needs_return() && self.has_controller_listener(),
+            is_open_to_all: topology.controller.unproven == Unproven::Brokers && !book.address.is_empty(),
             boot: book.boot,
             birth: self.0.birth.get(),
             random: *random.first_chunk().expect("a proof is longer"),
@@ -335,6 +344,7 @@ impl Link {
             bootstrap_alias: RefCell::default(),
             is_broker: Cell::new(false),
             is_only_for_metadata: Cell::new(false),
+            is_open_to_all: Cell::new(false),
             returns: Returns::default(),
             standing: Cell::new(standing),
             control: Outbox::default(),
@@ -443,6 +453,7 @@ async fn dial<H: Host>(peers: Peers, host: H, peer: BrokerId, link: Rc<Link>) {
                 info!(log, "connected to broker {}", peer.0; "address" => &address);
                 link.answers(&peers, &host, peer, &control.theirs);
                 link.is_only_for_metadata.set(control.is_only_for_metadata || data.is_only_for_metadata);
+                link.is_open_to_all.set(control.theirs.is_open_to_all);
                 link.control.open();
                 link.data.open();
                 inbox.send(Input::PeerUp { peer });

@@ -116,13 +116,14 @@ impl PeerAuth {
         !self.has_proof() && self.unproven == Unproven::Nobody
     }
 
-    /// Adds to a sentence about the cluster's secret that a login takes its place here.
+    /// Replaces a sentence about the cluster's secret if a login takes its place here.
     pub(crate) fn explain(&self, reason: String) -> String {
         if self.logins.is_empty() || !reason.contains("secret") {
             return reason;
         }
-        reason
-            + " (here the brokers' SASL login replaces the secret: all need the same user and password, or a PLAIN user of super.users)"
+        "it has another login than this broker; here the brokers' SASL login replaces the secret: all need the same user and \
+         password, or a PLAIN user of super.users"
+            .to_owned()
     }
 
     /// Checks that a node without a key has the certificate of a node. The error is a sentence for the log.

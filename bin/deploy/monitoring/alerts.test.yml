@@ -286,12 +286,13 @@ tests:
             exp_annotations:
               summary: Group billing is more than five minutes behind in orders, and its lag rises.
               runbook_url: http://localhost:8080/docs/alerts.html#a-group-falls-behind
-  - name: "OttlaLagRising is quiet: one group catches up, one keeps its distance, and one has a short lag"
+  - name: "OttlaLagRising is quiet: one group catches up, one keeps its distance, one has a short lag, and one is internal"
     interval: 1m
     input_series:
       - {series: 'kafka_consumergroup_lag_seconds{job="ottla", instance="a", consumergroup="import", topic="orders", partition="0"}', values: '9000-100x20'}
       - {series: 'kafka_consumergroup_lag_seconds{job="ottla", instance="a", consumergroup="delayed", topic="orders", partition="0"}', values: '600+1x20'}
       - {series: 'kafka_consumergroup_lag_seconds{job="ottla", instance="a", consumergroup="billing", topic="orders", partition="0"}', values: '0+10x20'}
+      - {series: 'kafka_consumergroup_lag_seconds{job="ottla", instance="a", consumergroup="_ottla-sql-a-commands-check", topic="_ottla-sql-a-commands", partition="0"}', values: '0+60x20'}
     alert_rule_test: [{alertname: OttlaLagRising, eval_time: 20m, exp_alerts: []}]
 
   - name: "OttlaQueueFallsBehind fires: the oldest record stays"
@@ -405,6 +406,25 @@ tests:
     input_series:
       - {series: 'ottla_tls_certificate_expiry_timestamp_seconds{job="ottla", instance="a", listener="SSL"}', values: '1296000x2'}
     alert_rule_test: [{alertname: OttlaCertificateExpires, eval_time: 1m, exp_alerts: []}]
+
+  - name: "OttlaControllerOpen fires: two brokers see the same open controller"
+    interval: 1m
+    input_series:
+      - {series: 'ottla_open_controllers{job="ottla", instance="a"}', values: '1x2'}
+      - {series: 'ottla_open_controllers{job="ottla", instance="b"}', values: '1x2'}
+    alert_rule_test:
+      - alertname: OttlaControllerOpen
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {job: ottla, severity: warning}
+            exp_annotations:
+              summary: ottla checks its clients, but a controller admits any broker. Set ottla.cluster.secret on all nodes.
+              runbook_url: http://localhost:8080/docs/alerts.html#a-controller-admits-any-broker
+  - name: "OttlaControllerOpen is quiet: the nodes have got a secret"
+    interval: 1m
+    input_series:
+      - {series: 'ottla_open_controllers{job="ottla", instance="a"}', values: '1 0x2'}
+    alert_rule_test: [{alertname: OttlaControllerOpen, eval_time: 2m, exp_alerts: []}]
 
   - name: "OttlaSqlQueryStopped fires: the error stays"
     interval: 1m

@@ -123,9 +123,10 @@ groups:
           runbook_url: http://localhost:8080/docs/alerts.html#a-repair-does-not-end
 
       # The maximum has no label instance, so the alert stays when the coordinator moves to another broker.
+      # The offsets of a SQL service in its command topic have no meaning.
       - alert: OttlaLagRising
         expr: |
-          max by (job, consumergroup, topic) (kafka_consumergroup_lag_seconds) > 300
+          max by (job, consumergroup, topic) (kafka_consumergroup_lag_seconds{topic!~"_ottla-sql-.*-commands"}) > 300
           and max by (job, consumergroup, topic) (kafka_consumergroup_lag_seconds)
             > max by (job, consumergroup, topic) (kafka_consumergroup_lag_seconds offset 5m) + 15
         for: 5m
@@ -181,6 +182,13 @@ groups:
         annotations:
           summary: "The certificate of listener {{ $labels.listener }} on {{ $labels.instance }} expires within 14 days."
           runbook_url: http://localhost:8080/docs/alerts.html#a-certificate-expires
+
+      - alert: OttlaControllerOpen
+        expr: max by (job) (ottla_open_controllers) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} checks its clients, but a controller admits any broker. Set ottla.cluster.secret on all nodes."
+          runbook_url: http://localhost:8080/docs/alerts.html#a-controller-admits-any-broker
 
   - name: ottla-sql
     rules:

@@ -40,6 +40,7 @@ pub fn complete(layers: &Layers, judgement: &mut Judgement) {
     }
     faults.extend(folder_faults(&node, has_id).into_iter().map(|sentence| at("log.dirs", sentence)));
     faults.extend(shared_ports(&node).into_iter().map(|(name, sentence)| at(name, sentence)));
+    remarks.extend(node.openness_note().map(|sentence| at("process.roles", sentence)));
     remarks.extend(port_notes(&node).into_iter().map(|(name, sentence)| at(name, sentence)));
 }
 

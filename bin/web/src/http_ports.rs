@@ -81,7 +81,11 @@ impl HttpPorts {
         (lookout, counted): (Lookout, Counted),
         loggers: (Logger, Logger),
     ) -> Result<(), String> {
+        if node.checks_clients() {
+            here.open_controllers = running.0.watch_controllers(&loggers.0);
+        }
         if let Some((metrics, _)) = &self.metrics {
+            metrics.show_open_controllers(here.open_controllers.clone());
             metrics.running(lookout.clone(), counted);
         }
         here.sql = SqlServer::of(node)?;

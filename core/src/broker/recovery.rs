@@ -203,6 +203,7 @@ impl Recovery {
             store_checks: Default::default(),
             security_told: Default::default(),
             throttling: Default::default(),
+            open_controllers: Vec::new(),
             canary: 0,
         };
         let changes = broker.local.controller.recover(now, self.cluster);

@@ -81,6 +81,9 @@ impl Broker {
             Ask::AtOnce(AtOnce::DescribeConfigs(request)) if let Some(order) = BackupOrder::of(&request) => {
                 reply.answer(&self.answer_backup_order(now, reply, order), out);
             }
+            Ask::AtOnce(AtOnce::DescribeConfigs(request)) if super::open_controllers::is_asked(&request) => {
+                reply.answer(&self.answer_open_controllers(now, reply), out);
+            }
             Ask::AtOnce(request) => request.answer(&View { folders: &folders, ..self.local.view_for(now, reply) }, reply, out),
             Ask::Controller(job) => self.ask_controller(now, reply, address, job, out),
             Ask::WriteTxnMarkers(request) => self.write_markers(now, reply, &request, out),

@@ -14,6 +14,8 @@ impl<H: Host, M: Machine> Node<H, M> {
             request.tell_folders(|| self.disk.folders());
         } else if let Input::Closed { connection } = &input {
             self.clients.home.release(*connection);
+        } else if let Input::PeerUp { .. } | Input::PeerDown { .. } = &input {
+            self.find_open_controllers();
         } else if let Input::Stop = &input {
             self.disk.begin_stop();
         }

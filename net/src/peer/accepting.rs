@@ -141,7 +141,8 @@ pub(super) async fn let_in<H: Host>(
     let secret = opening.find_key(&auth.logins).unwrap_or(&auth.key);
     let theirs = &opening.theirs;
     let is_gateway = theirs.is_gateway && peers.0.entrance.borrow().is_some();
-    let ours = Hello { has_secret: !secret.is_none(), is_gateway, ..peers.hello(theirs.class, theirs.from) };
+    let (has_secret, has_login) = (!secret.is_none(), !auth.logins.is_empty());
+    let ours = Hello { has_secret, has_login, is_gateway, ..peers.hello(theirs.class, theirs.from) };
     let is_misplaced = at == PeerListener::Controller && ours.must_use_inter_broker(theirs);
     if theirs.to == ANY_BROKER || is_misplaced || theirs.is_gateway && topology.is_only_for_metadata(at) {
         stream.refuse(Some(&ours), Refusal::Unknown).await?;

@@ -67,7 +67,7 @@ impl Route {
                 let identity = stream.reader.handshake().await.map_err(|error| error.to_string())?;
                 auth.check_certificate(ours.to, identity.as_deref())?;
             }
-            ours.has_secret = !auth.key.is_none();
+            (ours.has_secret, ours.has_login) = (!auth.key.is_none(), !auth.logins.is_empty());
             let (theirs, answer) = stream.exchange_hellos(&ours, &auth.key).await?;
             if listener == PeerListener::Controller && ours.must_use_inter_broker(&theirs) {
                 if theirs.inter_broker.is_empty() {

@@ -171,6 +171,11 @@ impl Layers {
                 sentence,
             }),
         );
+        remarks.extend(
+            node.iter()
+                .filter_map(NodeConfiguration::controller_warning)
+                .map(|sentence| Finding { origin: counting.get("process.roles").map(|entry| entry.origin.clone()), sentence }),
+        );
         faults.extend(contradiction(node.as_ref(), &counting));
         // The text of a placeholder is no value, so errors about that text would mislead.
         for entry in self.unresolved.iter().filter_map(|name| counting.get(name.as_str())) {

@@ -7,7 +7,7 @@
 //! The decision note "Brokers prove that they belong to the cluster" has the reasons.
 
 use super::node::ClientListener;
-use super::own::SECRET_FILE;
+use super::own::{SECRET, SECRET_FILE};
 use super::protocol_map::PROTOCOL_MAP;
 use super::sasl::login_module;
 use super::{ListenerSettings, NodeConfiguration, Protocol};
@@ -113,6 +113,29 @@ impl NodeConfiguration {
         let of_controller = (is_exposed && !self.has_controller_proof()).then(|| self.lacks_proof(&self.peers_name, controller));
         let of_inter_broker = self.inter_broker_fault().filter(|_| self.serves_inter_broker());
         of_controller.into_iter().chain(of_inter_broker).filter(|_| !self.is_sole()).collect()
+    }
+
+    /// A warning for a broker that checks its clients, but gives its controllers no proof. Only they know whether they are open.
+    pub(super) fn controller_warning(&self) -> Option<String> {
+        let may_be_open = !self.profile.is_controller && (self.is_open || self.peers.is_some());
+        (may_be_open && self.checks_clients() && !self.has_controller_proof()).then(|| {
+            format!(
+                "This broker checks its clients, but has no secret or login for the listener {}. A separate controller that demands \
+                 none admits any program as a broker, which can then create users and ACLs; set the same {SECRET} or {SECRET_FILE} \
+                 on all controllers and brokers.",
+                self.peers_name
+            )
+        })
+    }
+
+    /// A note for a node that is only a controller and admits any broker. Its file does not tell whether the brokers check clients.
+    pub(crate) fn openness_note(&self) -> Option<String> {
+        (!self.profile.is_broker && self.topology([None, None], true).controller.unproven == Unproven::Brokers).then(|| {
+            format!(
+                "This controller admits any program that reaches it as a broker, which undoes the logins and ACLs of all brokers; \
+                 set the same {SECRET} or {SECRET_FILE} on all controllers and brokers."
+            )
+        })
     }
 
     fn controller_channel(&self) -> Channel<'_> {

@@ -127,6 +127,12 @@ impl Nodes {
         self.all.iter().filter(|node| node.state != State::Up).map(|node| node.id).collect()
     }
 
+    /// The controllers that admit any program as a broker, although brokers check their clients. Needs DESCRIBE on the cluster.
+    pub fn open_controllers(&self) -> BTreeSet<i64> {
+        let lists = self.all.iter().filter_map(|node| node.report.as_ref()?["open_controllers"].as_array());
+        lists.flatten().filter_map(Value::as_i64).collect()
+    }
+
     /// The brokers that will describe their data folders to the caller.
     pub fn describable(&self) -> impl Iterator<Item = i32> {
         self.all
@@ -159,6 +165,7 @@ pub fn report(call: &mut Call) -> Result<Reply, Refusal> {
         "is_controller": broker.is_controller,
         "is_fenced": broker.is_fenced,
         "problem": disk_problem(&node),
+        "open_controllers": call.here().open_controllers.ids().iter().map(|id| id.0).collect::<Value>(),
         "bytes": bytes,
         "ends": ends,
     })))

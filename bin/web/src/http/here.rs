@@ -4,7 +4,7 @@
 use super::limits::LOOK_MAX;
 use super::{Caller, SqlServer};
 use crate::history::History;
-use ottla_net::{Lookout, NodeMetrics};
+use ottla_net::{Lookout, NodeMetrics, OpenControllers};
 use ottla_registry::{Answer, Error, Request};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
@@ -36,6 +36,8 @@ pub struct Here {
     pub(super) registry: OnceLock<AskRegistry>,
     /// The SQL server of its console, if the settings name one.
     pub(crate) sql: Option<SqlServer>,
+    /// The controllers that undo its logins and ACLs.
+    pub(crate) open_controllers: OpenControllers,
     lookout: Lookout,
     runtime: Handle,
     latest: Latest<Option<Arc<NodeMetrics>>>,
@@ -54,6 +56,7 @@ impl Here {
             fsyncs,
             registry: OnceLock::new(),
             sql: None,
+            open_controllers: OpenControllers::default(),
             lookout,
             runtime,
             latest: Latest(Mutex::new(None)),

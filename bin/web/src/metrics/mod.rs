@@ -30,11 +30,11 @@ use health::Verdict;
 use hyper::body::Incoming;
 use hyper::header::{ALLOW, AUTHORIZATION, CONTENT_TYPE, HeaderValue, WWW_AUTHENTICATE};
 use hyper::{Method, Request, Response, StatusCode};
-use ottla_net::{Lookout, NodeMetrics};
+use ottla_net::{Lookout, NodeMetrics, OpenControllers};
 use std::io;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, SystemTime};
 use tokio::time::{sleep, timeout};
 
@@ -69,6 +69,7 @@ struct Shared {
     started: SystemTime,
     guard: Guard,
     logins_failed: AtomicU64,
+    open_controllers: OnceLock<OpenControllers>,
 }
 
 #[derive(Clone)]
@@ -100,6 +101,7 @@ impl Metrics {
             started: SystemTime::now(),
             guard,
             logins_failed: AtomicU64::new(0),
+            open_controllers: OnceLock::new(),
         };
         let metrics = Metrics(Arc::new(shared));
         server.serve(listener, metrics.0.guard.tls.clone(), metrics.clone())?;
@@ -109,6 +111,10 @@ impl Metrics {
     /// The broker's loop runs.
     pub fn running(&self, lookout: Lookout, counted: Counted) {
         *self.0.stage.lock().unwrap_or_else(PoisonError::into_inner) = Stage::Running(lookout, counted);
+    }
+
+    pub(crate) fn show_open_controllers(&self, controllers: OpenControllers) {
+        self.0.open_controllers.get_or_init(|| controllers);
     }
 
     async fn look(&self, ask: impl AsyncFnOnce(&Lookout) -> Option<NodeMetrics>) -> Seen {
@@ -161,6 +167,8 @@ impl Metrics {
         let page = page::page(&node, &flushes, lines_dropped, &counted.credentials.expiries(), self.0.started);
         let (mut own, failed) = (Exposition::default(), self.0.logins_failed.load(Ordering::Relaxed));
         own.single("ottla_http_logins_failed_total", Kind::Counter, "HTTP requests with a wrong name or password.", failed);
+        let help = "Controllers that admit any program as a broker, although this broker checks its clients.";
+        own.single("ottla_open_controllers", Kind::Gauge, help, self.0.open_controllers.get().map_or(0, |open| open.ids().len()));
         counted.volumes.write(node.broker.damage.replicas_lost > 0, &mut own);
         let mut response = Body::text(StatusCode::OK, page + &own.into_text());
         response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(exposition::CONTENT_TYPE));

@@ -5,6 +5,7 @@
 
 mod advertised;
 mod knock;
+mod open_controllers;
 mod trouble;
 
 use super::output::{Cell, Report, Section};
@@ -15,6 +16,7 @@ use crate::configuration::Address;
 use knock::{Answer, knock};
 use ottla_core::protocol::messages::describe_cluster::{DescribeClusterRequest, DescribeClusterResponse};
 use ottla_core::protocol::messages::metadata::{MetadataRequest, MetadataResponse};
+use std::collections::BTreeSet;
 use std::process::ExitCode;
 use std::time::Duration;
 use trouble::Trouble;
@@ -33,6 +35,7 @@ pub enum DoctorCommand {
     /// command checks each broker's advertised address: the host name must resolve, the port must be open, and the expected
     /// broker must answer. With the client's properties (--command-config), it also checks the certificates and the login.
     /// It names partitions whose records are lost or offline because of damage. The exit code is 1 if a check fails.
+    /// It also warns if brokers check their clients, but a controller admits any broker. That does not change the exit code.
     #[command(after_help = EXAMPLES)]
     Connect {
         #[command(flatten)]
@@ -99,11 +102,19 @@ struct Findings {
     brokers: Vec<Seen>,
     /// Problems of the bootstrap server and of the whole cluster.
     troubles: Vec<Trouble>,
+    /// The controllers that admit any broker. Clients work nevertheless.
+    open: BTreeSet<i32>,
 }
 
 impl Findings {
     fn of(address: &Address, security: &Security, patience: Duration) -> Findings {
-        let mut findings = Findings { address: address.clone(), cluster: None, brokers: Vec::new(), troubles: Vec::new() };
+        let mut findings = Findings {
+            address: address.clone(),
+            cluster: None,
+            brokers: Vec::new(),
+            troubles: Vec::new(),
+            open: BTreeSet::new(),
+        };
         let first = match knock(address, security, patience) {
             Answer { trouble: Some(trouble), .. } => {
                 findings.troubles.push(trouble);
@@ -128,6 +139,7 @@ impl Findings {
             findings.brokers.push(advertised::look(*id, at, (address, &first), &cluster, security, patience));
         }
         for Seen { id, at, .. } in findings.brokers.iter().filter(|broker| broker.troubles.is_empty()) {
+            findings.open.extend(open_controllers::ask(at, security, patience));
             // Kafka has no such report, and most users may not read it.
             let mut places = damage::report_at(*id, &at.to_string(), security, patience).unwrap_or_default().places;
             places.retain(|place| place.is_lost || place.is_offline);
@@ -180,7 +192,8 @@ impl Findings {
         for broker in &self.brokers {
             broker.troubles.iter().for_each(|trouble| add(broker.id.into(), &broker.at, trouble));
         }
-        if !self.is_well() {
+        self.open.iter().for_each(|id| add(Cell::None, &self.address, &Trouble::open_controller(*id)));
+        if !section.is_empty() {
             report.add(section);
         }
         report

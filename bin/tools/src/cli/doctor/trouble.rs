@@ -4,6 +4,7 @@ use super::knock::Heard;
 use crate::client::{Failure, Mistake, tls_missing};
 use crate::configuration::Address;
 use ottla_core::api::damage::DamagedPlace;
+use ottla_core::broker::{OPEN_DANGER, OPEN_REMEDY};
 use std::io::{Error, ErrorKind};
 use std::net::IpAddr;
 
@@ -136,6 +137,11 @@ impl Trouble {
             "The cluster has no active controller: it can create no topics and elect no leaders.",
             "Check that a majority of controller.quorum.voters runs, and that they reach each other.",
         )
+    }
+
+    /// A controller undoes the brokers' logins and ACLs.
+    pub fn open_controller(id: i32) -> Trouble {
+        Trouble::new(format!("Controller {id} demands no secret or login. {OPEN_DANGER}"), OPEN_REMEDY)
     }
 
     /// An address such as 0.0.0.0.
