@@ -72,7 +72,7 @@ export const isShare = (group) => group.protocol === 'share';
 export const SHARE_COLUMNS = ['Waiting', 'Locked', 'Dead'].map((label) => ({ label, num: true, cell: (g) => count(g[label.toLowerCase()]) }));
 
 export const Groups = ({ topic, ...rest }) => html`<${List} label="Groups" rowKey=${(g) => g.name} ...${rest} columns=${[
-  { label: 'Group', sort: 'name', class: 'name', cell: (g) => html`<${Links} kind="groups" names=${[g.name]} />` },
+  { label: 'Group', sort: 'name', class: 'name', cell: (g) => html`<${Links} kind="groups" names=${[g.name]} />${g.is_internal && html`<${Badge}>Internal<//>`}` },
   { label: 'State', sort: 'state', cell: (g) => html`<${GroupState} state=${g.state} />` },
   !topic && { label: 'Topics', class: 'name', cell: (g) => html`<${Links} kind="topics" names=${g.topics ?? []} />` },
   { label: 'Members', sort: !topic && 'members', num: true, cell: (g) => count(g.members) },

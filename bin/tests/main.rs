@@ -36,6 +36,7 @@ mod full_disks;
 mod golden_folders;
 mod groups;
 mod http_login;
+mod internal_names;
 mod journal;
 mod kafka_commands;
 mod kafka_commands_access;
@@ -64,6 +65,7 @@ mod sql;
 mod stop;
 #[cfg(target_os = "linux")]
 mod systemd;
+mod terminal;
 mod tiered;
 mod tls;
 mod tls_client;

@@ -5,7 +5,8 @@ use ottla_core::config::{BROKER_SETTINGS, OWN_TOPIC_SETTINGS, SCHEMA_SETTINGS, T
 use ottla_core::mutant::Mutant;
 use ottla_tests::tidy::settings::{Documented, NAMED_ONLY, untrue};
 use ottla_tests::tidy::{
-    Tree, advisories, book, bugs, circles, documented, expect_none, glossary, layers, limits, packages, readme, sources,
+    Tree, advisories, book, bugs, circles, documented, expect_none, glossary, internal_names, layers, limits, packages, readme,
+    sources,
 };
 
 #[test]
@@ -41,6 +42,13 @@ fn the_binary_and_the_simulator_share_one_loop() {
 #[test]
 fn the_console_reaches_the_broker_only_as_a_client() {
     expect_none("console", &sources::console_is_a_client(&Tree::read()));
+}
+
+#[test]
+fn one_table_has_all_internal_names() {
+    let tree = Tree::read();
+    expect_none("internal names", &internal_names::unlisted_literals(&tree, internal_names::OTHER_LITERALS));
+    expect_none("creators of names", &internal_names::unlisted_creators(&tree, internal_names::CREATORS));
 }
 
 #[test]

@@ -54,6 +54,8 @@ mod encryption;
 mod group_type;
 mod groups;
 mod heartbeats;
+#[doc(hidden)]
+pub mod internal;
 pub mod lag;
 mod link;
 mod listener;

@@ -1,6 +1,6 @@
 // The list of groups, and one group: its lag in each partition, its members, and the reset of its offsets.
 import { post, remove, url, usePoll } from '../api.js';
-import { useList } from '../lists.js';
+import { Switch, useList } from '../lists.js';
 import { Groups, GroupState, SHARE_COLUMNS, isShare, lag, seconds } from '../tables.js';
 import { html, announce, count, go, link, may, plural, useState, Confirm, Dialog, Empty, Facts, Field, Opener, Page, Problem, Section, Table } from '../ui.js';
 
@@ -115,17 +115,19 @@ function Group({ parts: [, name] }) {
   const offer = (operation, Form, text, style) => may(operation, group.operations ?? [])
     && html`<${Opener} class=${style} dialog=${(close) => html`<${Form} group=${group} onDone=${reload} onClose=${close} />`}>${text}<//>`;
   return html`<${Page} title=${name} parent=${['Groups', '#/groups']} badge=${group && html`<${GroupState} state=${group.state} />`}
-    actions=${group && [!isShare(group) && offer('READ', Reset, 'Reset offsets'), offer('DELETE', Delete, 'Delete group', 'danger')]}>
+    actions=${group && !group.is_internal && [!isShare(group) && offer('READ', Reset, 'Reset offsets'), offer('DELETE', Delete, 'Delete group', 'danger')]}>
+    ${group?.is_internal && html`<p class="note">This group is internal: it has ${group.content}.</p>`}
     <${Problem} error=${error} />${group && html`<${Details} group=${group} />`}<//>`;
 }
 
 function GroupList({ query }) {
-  const list = useList(['groups'], query, { sort: 'name' });
+  const list = useList(['groups'], query, { sort: 'name', internal: String(query.has('internal')) });
   const silent = list.data?.silent_brokers ?? [];
   return html`<${Page} title="Groups">
     ${silent.length > 0 && html`<p class="note warn">The list lacks the groups of brokers that do not answer: ${silent.join(', ')}.</p>`}
     <${Groups} list=${list} search="Search groups" empty=${html`<${Empty} title="No consumer groups yet" command="ottla consume greetings --group my-group">
-      A group appears here when a consumer joins it:<//>`} /><//>`;
+      A group appears here when a consumer joins it:<//>`}>
+      <${Switch} label="Show internal groups" name="internal" query=${query} /><//><//>`;
 }
 
 export default (route) => html`<${route.parts.length > 1 ? Group : GroupList} ...${route} />`;

@@ -37,7 +37,7 @@ export default function Overview() {
       <${Facts} items=${[
         ['Brokers up', html`<a href="#/brokers">${counts.brokers_up} of ${counts.brokers}</a>`],
         ['Topics', html`<a href="#/topics?internal=1">${count(counts.topics)}</a>`],
-        ['Groups', html`<a href="#/groups">${count(counts.groups)}</a>`],
+        ['Groups', html`<a href="#/groups?internal=1">${count(counts.groups)}</a>`],
         ['Partitions', count(counts.partitions)],
         ['Under-replicated', problems(counts.under_replicated, 'under_replicated')],
         ['Without a leader', problems(counts.without_leader, 'no_leader')],

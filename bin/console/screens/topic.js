@@ -69,6 +69,7 @@ export default function Topic({ parts: [, name, tab], query }) {
   const actions = topic && !topic.is_internal && [offer('ALTER', Grow, 'Add partitions'), offer('DELETE', Delete, 'Delete topic', { class: 'danger' })];
   return html`<${TopicPage} topic=${name} tab=${tab} badge=${topic && html`<${TopicHealth} topic=${topic} />`} actions=${actions}>
     <${Problem} error=${error} />
+    ${topic?.is_internal && html`<p class="note">This topic is internal: it has ${topic.content}.</p>`}
     ${topic && (tab === 'settings' ? html`<${Settings} settings=${topic.settings} action=${may('ALTER_CONFIGS', topic.operations ?? []) && edit} />`
     : tab === 'consumers' ? html`<${Groups} topic list=${{ data: { items: topic.groups ?? [] } }} empty=${html`<${Empty} title="No group consumes this topic"
         command=${`ottla consume ${topic.name} --group my-group`}>A group appears here when it joins or commits an offset.<//>`} />`

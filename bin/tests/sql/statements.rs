@@ -73,7 +73,7 @@ fn a_service_whose_command_topic_is_deleted_begins_without_its_old_state() {
         api.await_rows("SELECT * FROM totals;", json!([["north", fare]]));
     };
     count_only(1);
-    broker.print(&["topic", "delete", COMMAND_TOPIC]);
+    broker.print(&["topic", "delete", COMMAND_TOPIC, "--force"]);
     eventually(json!([]), || api.ksql("SHOW STREAMS;").json()[0]["streams"].clone());
     count_only(2);
 }

@@ -43,7 +43,7 @@ fn a_frozen_server_does_not_mix_two_command_topics_and_a_takeover_turns_off_rete
     let second = Server::start(&broker, "second", SESSION);
     eventually("active", || second.api.role());
     second.stop();
-    broker.print(&["topic", "delete", COMMAND_TOPIC]);
+    broker.print(&["topic", "delete", COMMAND_TOPIC, "--force"]);
     broker.print(&["topic", "create", COMMAND_TOPIC, "--config", "retention.ms=7654321"]);
     let has_retention = || broker.print(&["topic", "describe", COMMAND_TOPIC]).contains("7654321");
     assert!(has_retention());
@@ -54,4 +54,19 @@ fn a_frozen_server_does_not_mix_two_command_topics_and_a_takeover_turns_off_rete
     eventually("standby", || first.api.role());
     second.stop();
     assert_eq!(first.api.run("SHOW TYPES;"), types);
+}
+
+#[test]
+fn a_truncated_command_topic_is_named_with_its_cause_and_a_remedy_that_works() {
+    let (broker, server) = start("sql-truncated", &[]);
+    server.api.run(TAPS);
+    server.stop();
+    broker.print(&["topic", "delete-records", COMMAND_TOPIC, "--partition", "0", "--all", "--force"]);
+    let server = Server::start(&broker, "first", &[]);
+    let remedy = format!("`ottla topic delete {COMMAND_TOPIC} --force`");
+    eventually(true, || std::fs::read_to_string(&server.log).is_ok_and(|log| log.contains(&remedy)));
+    let error = server.api.ksql("SHOW STREAMS;").text();
+    assert!(error.contains("retention.ms") && error.contains(&remedy), "{error}");
+    broker.print(&["topic", "delete", COMMAND_TOPIC, "--force"]);
+    eventually(200, || server.api.ksql(TAPS).status);
 }

@@ -9,6 +9,7 @@ pub mod bugs;
 pub mod circles;
 pub mod documented;
 pub mod glossary;
+pub mod internal_names;
 pub mod layers;
 pub mod limits;
 pub mod markdown;

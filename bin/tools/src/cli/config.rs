@@ -1,7 +1,9 @@
 //! `ottla config`: shows and changes the settings of topics and brokers at run time. `config_file.rs` reads configuration files.
 
+use super::force::Force;
 use super::output::{Cell, Report, Section};
 use super::{Failed, Print, Reach};
+use crate::client::internal::{self, Change};
 use crate::client::{Client, Resource};
 use clap::Args;
 use std::process::ExitCode;
@@ -43,6 +45,8 @@ pub enum ConfigCommand {
         #[command(flatten)]
         whose: Whose,
         #[command(flatten)]
+        force: Force,
+        #[command(flatten)]
         reach: Reach,
         #[command(flatten)]
         print: Print,
@@ -56,6 +60,8 @@ pub enum ConfigCommand {
         names: Vec<String>,
         #[command(flatten)]
         whose: Whose,
+        #[command(flatten)]
+        force: Force,
         #[command(flatten)]
         reach: Reach,
         #[command(flatten)]
@@ -94,6 +100,10 @@ impl Whose {
         self.topic.as_deref().map_or(Resource { kind: Resource::BROKER, name: broker }, Resource::topic)
     }
 
+    fn check(&self, edits: &[(&str, Option<&str>)]) -> Result<(), String> {
+        self.topic.as_deref().map_or(Ok(()), |topic| internal::check_topic(topic, Change::Settings(edits)))
+    }
+
     fn for_people(&self) -> String {
         self.resource().about()
     }
@@ -106,13 +116,15 @@ impl ConfigCommand {
             ConfigCommand::Get { names, all, whose, reach, print } => {
                 print.report(&get(&mut reach.client(), &whose, &names, all)?)?;
             }
-            ConfigCommand::Set { values, whose, reach, print } => {
+            ConfigCommand::Set { values, whose, force, reach, print } => {
                 let edits = values.iter().map(|(name, value)| (name.as_str(), Some(value.as_str()))).collect::<Vec<_>>();
+                force.allow(whose.check(&edits))?;
                 reach.client().alter_configs(&whose.resource(), &edits)?;
                 print.acknowledge(&format!("Updated the settings of {}.", whose.for_people()), edited("set", &whose, &edits))?;
             }
-            ConfigCommand::Delete { names, whose, reach, print } => {
+            ConfigCommand::Delete { names, whose, force, reach, print } => {
                 let edits = names.iter().map(|name| (name.as_str(), None)).collect::<Vec<_>>();
+                force.allow(whose.check(&edits))?;
                 reach.client().alter_configs(&whose.resource(), &edits)?;
                 print.acknowledge(
                     &format!("Updated the settings of {}.", whose.for_people()),

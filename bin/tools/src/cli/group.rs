@@ -5,11 +5,12 @@
 
 mod offsets_file;
 
+use super::force::Force;
 use super::names::GroupName;
 use super::output::{Cell, Report, Section};
 use super::{Failed, Print, Reach};
 use crate::client::reset::{self, Adjusted, Goal, Move, NoPlan};
-use crate::client::{Assignment, Client, Committer, Failure, Group, GroupType, Scope, TopicPartition, lag, printable};
+use crate::client::{Assignment, Client, Committer, Failure, Group, GroupType, Scope, TopicPartition, internal, lag, printable};
 use crate::datetime::{datetime, duration, now_ms};
 use crate::text_file;
 use offsets_file::Row;
@@ -29,7 +30,7 @@ Examples:
 /// A verb of `ottla group`.
 #[derive(Debug, clap::Subcommand)]
 pub enum GroupCommand {
-    /// List all groups with type and state.
+    /// List all groups with type and state. The column INTERNAL marks those that Ottla keeps for itself.
     #[command(visible_long_flag_alias = "list", after_help = "Example:\n  ottla group list")]
     List {
         #[command(flatten)]
@@ -71,6 +72,8 @@ pub enum GroupCommand {
         #[command(flatten)]
         group: GroupName,
         #[command(flatten)]
+        force: Force,
+        #[command(flatten)]
         reach: Reach,
         #[command(flatten)]
         print: Print,
@@ -86,6 +89,8 @@ pub enum GroupCommand {
         /// Select a topic (`orders`) or some of its partitions (`orders:0,2`). Repeat the option for more topics.
         #[arg(long, required = true)]
         topic: Vec<Scope>,
+        #[command(flatten)]
+        force: Force,
         #[command(flatten)]
         reach: Reach,
         #[command(flatten)]
@@ -112,6 +117,8 @@ pub struct Reset {
     /// Print the new offsets, but do not commit them. This is the default unless you give --execute.
     #[arg(long)]
     dry_run: bool,
+    #[command(flatten)]
+    force: Force,
     #[command(flatten)]
     reach: Reach,
     #[command(flatten)]
@@ -240,14 +247,16 @@ impl GroupCommand {
             GroupCommand::List { reach, print } => print.report(&list(&mut reach.client())?)?,
             GroupCommand::Describe { group, reach, print } => print.report(&describe(&mut reach.client(), group.as_str())?)?,
             GroupCommand::Reset(reset) => reset.run()?,
-            GroupCommand::Delete { group, reach, print } => {
+            GroupCommand::Delete { group, force, reach, print } => {
                 let group = group.as_str();
+                force.allow(internal::check_group(group))?;
                 reach.client().delete_group(group).map_err(|failure| explain(group, &failure))?;
                 let mut deleted = Section::new("deleted", &["group"]);
                 deleted.row(vec![group.into()]);
                 print.acknowledge(&format!("Deleted group {group}."), deleted)?;
             }
-            GroupCommand::DeleteOffsets { group, topic, reach, print } => {
+            GroupCommand::DeleteOffsets { group, topic, force, reach, print } => {
+                force.allow(internal::check_group(group.as_str()))?;
                 let (group, mut client) = (group.as_str(), reach.client());
                 if client.group_of_type(GroupType::Share, group).is_ok() {
                     let group = printable(group);
@@ -296,13 +305,14 @@ fn known(text: &str) -> Cell {
 }
 
 fn list(client: &mut Client) -> Result<Report, Failed> {
-    let mut section = Section::new("groups", &["group", "type", "protocol", "state"]);
+    let mut section = Section::new("groups", &["group", "type", "protocol", "state", "internal"]).with_rare_flag();
     for group in client.groups(&[], &[])? {
         section.row(vec![
             group.group_id.as_str().into(),
             known(&group.group_type),
             known(&group.protocol_type),
             known(&group.group_state),
+            internal::group(&group.group_id).is_some().into(),
         ]);
     }
     let mut report = Report::default();
@@ -384,6 +394,7 @@ pub fn partitions(assignment: &Assignment) -> String {
 impl Reset {
     fn run(&self) -> Result<(), Failed> {
         let (group, mut client) = (self.group.as_str(), self.reach.client());
+        self.force.allow(internal::check_group(group))?;
         let described = client.any_group(group);
         let kind = described.as_ref().map_or(GroupType::Consumer, |(kind, _)| *kind);
         match described {

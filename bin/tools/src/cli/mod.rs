@@ -13,6 +13,7 @@ pub(crate) mod consume;
 mod damage;
 mod doctor;
 mod explain;
+mod force;
 pub(crate) mod group;
 pub(crate) mod log;
 mod names;
@@ -23,6 +24,7 @@ mod reach;
 mod role;
 mod schema;
 pub mod security;
+mod terminal;
 mod topic;
 mod txn;
 mod user;
@@ -32,7 +34,7 @@ pub use topic::setting as key_and_value;
 
 use crate::client::{Client, Failure, printable, printable_lines};
 use clap::{Args, Subcommand};
-use std::io::Write;
+use std::io::{IsTerminal, Write};
 use std::process::ExitCode;
 
 /// A tool.
@@ -204,10 +206,11 @@ pub fn print(text: &str) -> Result<(), Failed> {
     Ok(())
 }
 
-/// Writes to standard output; false if the reader has closed the pipe.
+/// Writes to standard output; false if the reader has closed the pipe. A terminal gets escapes in place of control characters.
 pub(crate) fn print_bytes(bytes: &[u8]) -> Result<bool, Failed> {
     let mut out = std::io::stdout().lock();
-    match out.write_all(bytes).and_then(|()| out.flush()) {
+    let escaped = out.is_terminal().then(|| terminal::escaped(bytes));
+    match out.write_all(escaped.as_deref().unwrap_or(bytes)).and_then(|()| out.flush()) {
         Ok(()) => Ok(true),
         Err(error) if error.kind() == std::io::ErrorKind::BrokenPipe => Ok(false),
         Err(error) => Err(Failed(format!("standard output can't be written: {error}"))),

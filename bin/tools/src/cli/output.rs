@@ -82,6 +82,8 @@ pub struct Section {
     title: &'static str,
     columns: &'static [&'static str],
     rows: Vec<Vec<Cell>>,
+    /// The last column is a flag, which a table leaves out if no row has it.
+    has_rare_flag: bool,
 }
 
 /// The data that a tool prints.
@@ -93,7 +95,12 @@ pub struct Report {
 impl Section {
     /// An empty section.
     pub fn new(title: &'static str, columns: &'static [&'static str]) -> Section {
-        Section { title, columns, rows: Vec::new() }
+        Section { title, columns, rows: Vec::new(), has_rare_flag: false }
+    }
+
+    /// The same section, whose last column is a flag that few rows have. A table leaves it out if none has it.
+    pub(super) fn with_rare_flag(self) -> Section {
+        Section { has_rare_flag: true, ..self }
     }
 
     /// Adds a row: one cell per column.
@@ -137,7 +144,8 @@ impl Report {
             let mut lines: Vec<Vec<String>> = vec![header];
             lines.extend(section.rows.iter().map(|row| row.iter().map(|cell| printable(&plain(cell))).collect()));
             let width = |column: usize| lines.iter().map(|line: &Vec<String>| line[column].chars().count()).max().unwrap_or(0);
-            let widths: Vec<usize> = (0..section.columns.len()).map(width).collect();
+            let is_unused = section.has_rare_flag && section.rows.iter().all(|row| row.last() == Some(&Cell::Flag(false)));
+            let widths: Vec<usize> = (0..section.columns.len() - usize::from(is_unused)).map(width).collect();
             for line in &lines {
                 let padded: Vec<String> = line
                     .iter()

@@ -3,15 +3,16 @@
 //! `ottla topic` also accepts the flags of `kafka-topics`: `ottla topic --create --topic orders` does the same as
 //! `ottla topic create orders`.
 
+use super::force::Force;
 use super::names::TopicName;
 use super::output::{Cell, Report, Section};
 use super::{Failed, Print, Reach};
+use crate::client::internal::{self, Change};
 use crate::client::topics::{Partition, Topic};
 use crate::client::{Client, Failure, Retries, Target};
 use ottla_core::protocol::messages::create_topics;
 use ottla_core::protocol::messages::describe_configs::DescribeConfigsRequest;
 use ottla_core::protocol::{ErrorCode, Text};
-use ottla_core::security::SCHEMAS_TOPIC;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -61,7 +62,7 @@ pub enum TopicCommand {
         #[command(flatten)]
         print: Print,
     },
-    /// List all topics.
+    /// List all topics. The column INTERNAL marks those that Ottla keeps for itself.
     #[command(visible_long_flag_alias = "list", after_help = "Examples:\n  ottla topic list\n  ottla topic list --output json")]
     List {
         #[command(flatten)]
@@ -99,6 +100,8 @@ pub enum TopicCommand {
         #[arg(long, value_parser = clap::value_parser!(i32).range(1..))]
         partitions: i32,
         #[command(flatten)]
+        force: Force,
+        #[command(flatten)]
         reach: Reach,
         #[command(flatten)]
         print: Print,
@@ -119,6 +122,8 @@ pub enum TopicCommand {
         #[arg(long)]
         all: bool,
         #[command(flatten)]
+        force: Force,
+        #[command(flatten)]
         reach: Reach,
         #[command(flatten)]
         print: Print,
@@ -131,9 +136,8 @@ pub enum TopicCommand {
         /// Do nothing and report no error if the topic does not exist.
         #[arg(long)]
         if_exists: bool,
-        /// Delete the topic even if it is _schemas, in which the schema registry keeps all schemas.
-        #[arg(long)]
-        force: bool,
+        #[command(flatten)]
+        force: Force,
         #[command(flatten)]
         reach: Reach,
         #[command(flatten)]
@@ -177,25 +181,22 @@ impl TopicCommand {
             TopicCommand::Describe { topic, reach, print } => {
                 print.report(&describe(&mut reach.client(), topic.as_ref().map(TopicName::as_str))?)?;
             }
-            TopicCommand::CreatePartitions { topic, partitions, reach, print } => {
+            TopicCommand::CreatePartitions { topic, partitions, force, reach, print } => {
                 let name = topic.as_str();
+                force.allow(internal::check_topic(name, Change::AddPartitions))?;
                 reach.client().create_partitions(name, partitions, None)?;
                 let mut grown = Section::new("grown", &["topic", "partitions"]);
                 grown.row(vec![name.into(), partitions.into()]);
                 print.acknowledge(&format!("Topic {name} has {partitions} partitions."), grown)?;
             }
-            TopicCommand::DeleteRecords { topic, partition, before, all: _, reach, print } => {
+            TopicCommand::DeleteRecords { topic, partition, before, all: _, force, reach, print } => {
+                force.allow(internal::check_topic(topic.as_str(), Change::Delete))?;
                 // -1 means the high watermark.
                 print.report(&delete_records(&mut reach.client(), topic.as_str(), partition, before.unwrap_or(-1))?)?;
             }
             TopicCommand::Delete { topic, if_exists, force, reach, print } => {
                 let name = topic.as_str();
-                if name == SCHEMAS_TOPIC && !force {
-                    return Err(Failed(format!(
-                        "topic {name} has all schemas of the registry. Without it, the registry gives out the same ids again, \
-                         and consumers decode old records with wrong schemas. To delete it anyway, add --force"
-                    )));
-                }
+                force.allow(internal::check_topic(name, Change::Delete))?;
                 let mut deleted = Section::new("deleted", &["topic"]);
                 match reach.client().delete_topic(name) {
                     Err(failure) if if_exists && failure.is_unknown_topic() => {
@@ -245,9 +246,15 @@ fn delete_records(client: &mut Client, name: &str, partition: i32, offset: i64) 
 }
 
 fn list(client: &mut Client) -> Result<Report, Failed> {
-    let mut section = Section::new("topics", &["topic", "partitions", "replication factor"]);
+    let mut section = Section::new("topics", &["topic", "partitions", "replication factor", "internal"]).with_rare_flag();
     for topic in client.persist(|client| client.topics(None))?.0 {
-        section.row(vec![topic.name.as_str().into(), topic.partitions.len().into(), replicas_max(&topic).into()]);
+        let is_internal = internal::topic(&topic.name).is_some();
+        section.row(vec![
+            topic.name.as_str().into(),
+            topic.partitions.len().into(),
+            replicas_max(&topic).into(),
+            is_internal.into(),
+        ]);
     }
     Ok(one(section))
 }
@@ -263,11 +270,18 @@ fn describe(client: &mut Client, name: Option<&str>) -> Result<Report, Failed> {
         let failure = name.and_then(|_| topics.first()?.failure.clone());
         failure.filter(|failure| !failure.is(ErrorCode::LeaderNotAvailable)).map_or(Ok(topics), Err)
     })?;
-    let mut heads = Section::new("topics", &["topic", "id", "partitions", "replication factor"]);
+    let mut heads = Section::new("topics", &["topic", "id", "partitions", "replication factor", "internal"]).with_rare_flag();
     let mut partitions = Section::new("partitions", &["topic", "partition", "leader", "epoch", "replicas", "in sync", "offline"]);
     for topic in &topics {
         let (name, id) = (topic.name.as_str(), topic.id.to_string());
-        heads.row(vec![name.into(), id.as_str().into(), topic.partitions.len().into(), replicas_max(topic).into()]);
+        let is_internal = internal::topic(name).is_some();
+        heads.row(vec![
+            name.into(),
+            id.as_str().into(),
+            topic.partitions.len().into(),
+            replicas_max(topic).into(),
+            is_internal.into(),
+        ]);
         for partition in &topic.partitions {
             partitions.row(partition_row(name, partition));
         }

@@ -3,7 +3,7 @@
 use super::names::TransactionalId;
 use super::output::{Cell, Report, Section};
 use super::{Failed, Print, Reach};
-use crate::client::{Client, Failure, printable};
+use crate::client::{Client, Failure, internal, printable};
 use crate::datetime::now_ms;
 use ottla_core::protocol::ErrorCode;
 use ottla_core::protocol::messages::list_transactions::ListTransactionsRequest;
@@ -80,7 +80,8 @@ fn explain(id: &str, failure: &Failure) -> Failed {
 }
 
 fn list(client: &mut Client) -> Result<Report, Failed> {
-    let mut section = Section::new("transactions", &["transactional id", "state", "producer id", "coordinator"]);
+    let mut section =
+        Section::new("transactions", &["transactional id", "state", "producer id", "coordinator", "internal"]).with_rare_flag();
     let all = ListTransactionsRequest { duration_filter: -1, ..ListTransactionsRequest::default() };
     for (coordinator, listed) in client.transactions(&all)? {
         section.row(vec![
@@ -88,6 +89,7 @@ fn list(client: &mut Client) -> Result<Report, Failed> {
             listed.transaction_state.as_str().into(),
             listed.producer_id.into(),
             coordinator.into(),
+            internal::transactional_id(&listed.transactional_id).is_some().into(),
         ]);
     }
     let mut report = Report::default();

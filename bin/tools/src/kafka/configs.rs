@@ -10,6 +10,7 @@ use super::KafkaTool;
 use super::bootstrap::Bootstrap;
 use super::exception::Exception;
 use crate::cli::{Failed, print};
+use crate::client::internal::{self, Change};
 use crate::client::{Client, Failure, Resource, Target, printable};
 use crate::configuration::read_properties;
 use clap::{ArgGroup, Parser};
@@ -184,6 +185,9 @@ impl Configs {
 fn alter(client: &mut Client, kind: Kind, name: Option<String>, edits: &[(&str, Option<&str>)]) -> Result<(), Exception> {
     let (number, word, _) = kind.facts();
     let name = name.ok_or_else(|| Exception::illegal_argument("an entity name is needed with --alter"))?;
+    if matches!(kind, Kind::Topics) {
+        internal::check_topic(&name, Change::Settings(edits)).map_err(|why| Exception::internal(&why, "config"))?;
+    }
     client.alter_configs(&Resource { kind: number, name: name.clone() }, edits)?;
     let about = if name.is_empty() {
         "default config for brokers in the cluster".to_owned()

@@ -12,7 +12,7 @@ use super::exception::Exception;
 use crate::cli::group::ResetTarget;
 use crate::cli::{Failed, host_and_port, print};
 use crate::client::reset::{self, Adjusted, Move, NoPlan};
-use crate::client::{Client, Committer, Failure, Group, Scope, TopicPartition, printable, printable_lines};
+use crate::client::{Client, Committer, Failure, Group, Scope, TopicPartition, internal, printable, printable_lines};
 use clap::{ArgGroup, Parser};
 use ottla_core::coordinator::Pattern;
 use ottla_core::protocol::{ErrorCode, Text};
@@ -275,6 +275,10 @@ impl ConsumerGroups {
         // All plans come before the first commit, so that a mistake changes no group.
         let mut plans = Vec::new();
         for group in groups {
+            if let Err(why) = internal::check_group(group) {
+                print(&format!("\nError: {}\n", Exception::internal(&why, "group reset").sentence))?;
+                continue;
+            }
             let state = match client.group(group) {
                 Ok(found) => found.state,
                 Err(failure) if failure.is(ErrorCode::GroupIdNotFound) => Text::from("Dead"),
@@ -310,6 +314,7 @@ impl ConsumerGroups {
 
 /// Deletes a group's offsets of these topics, and prints the result for each partition.
 pub(super) fn delete_offsets(client: &mut Client, group: &str, topics: &[Scope]) -> Result<(), Trouble> {
+    internal::check_group(group).map_err(|why| Failed(Exception::internal(&why, "group delete-offsets").sentence))?;
     let (mut partitions, mut absent) = (BTreeSet::new(), Vec::new());
     for scope in topics {
         match Scope::partitions(client, std::slice::from_ref(scope)) {
@@ -395,10 +400,10 @@ fn delete(client: &mut Client, groups: &[String]) -> Result<(), Trouble> {
     let mut deleted = Vec::new();
     let mut failed = String::new();
     for group in groups {
-        match client.delete_group(group) {
+        let allowed = internal::check_group(group).map_err(|why| Exception::internal(&why, "group delete"));
+        match allowed.and_then(|()| Ok(client.delete_group(group)?)) {
             Ok(()) => deleted.push(printable(group)),
-            Err(failure) => {
-                let exception = Exception::from(failure);
+            Err(exception) => {
                 failed.push_str(&format!("* Group '{}' could not be deleted due to: {exception}\n", printable(group)));
             }
         }

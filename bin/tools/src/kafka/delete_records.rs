@@ -4,6 +4,7 @@ use super::bootstrap::Bootstrap;
 use super::exception::Exception;
 use super::{KafkaTool, partition_file};
 use crate::cli::{Failed, print};
+use crate::client::internal::{self, Change};
 use clap::Parser;
 use serde_json::Value;
 use std::path::PathBuf;
@@ -29,6 +30,10 @@ impl KafkaTool for DeleteRecords {
     fn run(self) -> Result<ExitCode, Failed> {
         let offset = |entry: &Value| entry["offset"].as_i64().ok_or("a number \"offset\"");
         let wanted = partition_file::read(&self.offset_json_file, offset)?;
+        for (at, _) in &wanted {
+            internal::check_topic(&at.topic, Change::Delete)
+                .map_err(|why| Failed(Exception::internal(&why, "topic delete-records").sentence))?;
+        }
         let mut client = self.bootstrap.client()?;
         print("Executing records delete operation\n")?;
         let mut lines = "Records delete operation completed:\n".to_owned();

@@ -58,6 +58,11 @@ impl Exception {
         Exception { class: "java.lang.IllegalArgumentException".to_owned(), sentence: sentence.into() }
     }
 
+    /// The tool refuses to harm an internal topic or group. Kafka's tools have no flag to force it, so `command` of `ottla` does.
+    pub(super) fn internal(why: &str, command: &str) -> Exception {
+        Exception::illegal_argument(printable(&format!("{why}. To do it anyway, use `ottla {command}` with --force.")))
+    }
+
     /// The three lines that Kafka's tools print when a request of their client has failed with this error.
     pub fn of_request(&self) -> String {
         format!("{self}\njava.util.concurrent.ExecutionException: {self}\nCaused by: {self}")

@@ -5,6 +5,7 @@ use super::bootstrap::Bootstrap;
 use super::topic_pattern::TopicPattern;
 use crate::cli::{Failed, print};
 use crate::client::TopicPartition;
+use crate::client::internal;
 use clap::Parser;
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -44,7 +45,7 @@ pub struct GetOffsets {
     /// or milliseconds since 1970: the first record from this time on.
     #[arg(long, value_name = "TIME", default_value = "latest", value_parser = time)]
     time: i64,
-    /// Leave out internal topics, such as __consumer_offsets.
+    /// Leave out internal topics, such as __consumer_offsets and _schemas.
     #[arg(long)]
     exclude_internal_topics: bool,
     #[command(flatten)]
@@ -91,7 +92,9 @@ impl KafkaTool for GetOffsets {
         };
         let mut asked = BTreeSet::new();
         for topic in client.persist(|client| client.metadata(None))?.topics {
-            let Some(name) = topic.name.filter(|_| !(topic.is_internal && self.exclude_internal_topics)) else { continue };
+            let Some(name) = topic.name.filter(|name| !(self.exclude_internal_topics && internal::topic(name).is_some())) else {
+                continue;
+            };
             for partition in topic.partitions.iter().map(|partition| partition.partition_index) {
                 let mut is_chosen = false;
                 for rule in rules.iter().filter(|rule| rule.partitions.contains(&partition)) {

@@ -8,6 +8,7 @@ use super::exception::Exception;
 use super::topic_pattern::TopicPattern;
 use crate::cli::{Failed, print};
 use crate::client::Client;
+use crate::client::internal::{self, Change};
 use clap::{ArgGroup, Parser};
 use describe::Selection;
 use ottla_core::protocol::messages::create_topics::request;
@@ -66,7 +67,7 @@ pub struct Topics {
     /// With --create: succeed if the topic exists.
     #[arg(long, requires = "create")]
     if_not_exists: bool,
-    /// Leave out internal topics, such as __consumer_offsets.
+    /// Leave out internal topics, such as __consumer_offsets and _schemas.
     #[arg(long, conflicts_with_all = ["create", "alter", "delete"])]
     exclude_internal: bool,
     #[command(flatten)]
@@ -105,7 +106,7 @@ impl Topics {
             return self.selection.describe(client, &found);
         }
         let replicas = self.replica_assignment.as_deref().map(assignment).transpose()?;
-        for name in &found {
+        for name in self.without_internal(&found)? {
             match self.partitions {
                 Some(count) => {
                     let existing = client.persist(|client| client.partitions(name))?.len();
@@ -118,13 +119,28 @@ impl Topics {
         Ok(())
     }
 
+    /// The topics that --alter or --delete may change. It skips internal ones, and fails if there are no others.
+    fn without_internal<'a>(&self, found: &'a [String]) -> Result<Vec<&'a String>, Exception> {
+        let (change, command) =
+            if self.delete { (Change::Delete, "topic delete") } else { (Change::AddPartitions, "topic create-partitions") };
+        let (own, others): (Vec<_>, Vec<_>) = found.iter().partition(|name| internal::topic(name).is_some());
+        for why in own.into_iter().filter_map(|name| internal::check_topic(name, change).err()) {
+            let refusal = Exception::internal(&why, command);
+            if others.is_empty() {
+                return Err(refusal);
+            }
+            eprintln!("WARN The command skips a topic: {}", refusal.sentence);
+        }
+        Ok(others)
+    }
+
     /// The names of the chosen topics, sorted.
     fn find(&self, client: &mut Client) -> Result<Vec<String>, Exception> {
         let pattern = self.topic.as_deref().filter(|_| self.topic_id.is_none()).map(TopicPattern::parse).transpose()?;
         let topics = client.persist(|client| client.metadata(None))?.topics;
         let chosen = topics.iter().filter(|topic| {
             self.topic_id.as_ref().is_none_or(|id| *id == topic.topic_id.to_string())
-                && !(topic.is_internal && self.exclude_internal)
+                && !(self.exclude_internal && topic.name.as_deref().and_then(internal::topic).is_some())
         });
         let mut names = Vec::new();
         for name in chosen.filter_map(|topic| topic.name.as_deref()) {

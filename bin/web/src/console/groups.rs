@@ -1,12 +1,12 @@
 //! The console's HTTP handlers that list, describe and delete consumer groups.
 
-use super::input::{Input, parameter, patient};
+use super::input::{Input, parameter, patient, typed};
 use super::listing::{Key, Listing};
 use super::round::Round;
 use super::standings::{self, Position, Standing, Standings};
 use super::survey::Survey;
 use crate::client::topics::operations;
-use crate::client::{Client, Failure, Group, GroupMember, GroupType, TopicPartition};
+use crate::client::{Client, Failure, Group, GroupMember, GroupType, TopicPartition, internal};
 use crate::http::{Call, Refusal, Reply};
 use ottla_core::protocol::{ErrorCode, Text};
 use ottla_core::security::ResourceType;
@@ -23,10 +23,11 @@ const COORDINATOR_PATIENCE: Duration = Duration::from_secs(3);
 pub fn list(call: &mut Call) -> Result<Reply, Refusal> {
     let listing = Listing::of(call, &["name", "state", "members", "lag", "lag_seconds"])?;
     let topic = parameter(call, "topic").map(str::to_owned);
+    let has_internal = typed(call, "internal", "true or false")?.unwrap_or(true);
     let (client, mut round) = (call.client(), Round::without(BTreeSet::new()));
     let survey = Survey::of_all(client)?;
     let Standings { mut all, silent } = Standings::list(client, &mut round, &survey);
-    all.retain(|group| listing.finds(&group.name));
+    all.retain(|group| listing.finds(&group.name) && (has_internal || internal::group(&group.name).is_none()));
     let is_by_lag = ["lag", "lag_seconds"].contains(&listing.sort);
     let needs_all = is_by_lag || listing.sort == "members" || topic.is_some();
     if needs_all {
@@ -73,6 +74,7 @@ pub fn describe(call: &mut Call) -> Result<Reply, Refusal> {
         ("assignor", json!(Some(group.assignor.as_str()).filter(|assignor| !assignor.is_empty()))),
         ("operations", operations(ResourceType::Group, group.operations).iter().map(|operation| operation.name()).collect()),
         ("members", members(&group)),
+        ("content", json!(internal::group(&name).map(|row| row.content))),
     ];
     let mut standing = match kind {
         GroupType::Share => Standing::of_share(group, client.share_offsets(&name)?),
@@ -91,7 +93,9 @@ pub fn describe(call: &mut Call) -> Result<Reply, Refusal> {
 /// `DELETE /api/groups/{group}`
 pub fn delete(call: &mut Call) -> Result<Reply, Refusal> {
     let name = call.part("group").to_owned();
-    Input::of(call, &[])?.confirm(&name)?;
+    let input = Input::of(call, &["force"])?;
+    input.allow(internal::check_group(&name))?;
+    input.confirm(&name)?;
     let client = patient(call);
     client.delete_group(&name).map_err(|failure| explain(client, &name, failure))?;
     Ok(Reply::Json(json!({ "deleted": name })))

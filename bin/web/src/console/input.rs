@@ -98,6 +98,17 @@ impl Input {
         Ok(all)
     }
 
+    /// Fails with the refusal of a check in `ottla_client::internal`, unless the field `force` is true.
+    pub fn allow(&self, checked: Result<(), String>) -> Result<(), Refusal> {
+        let is_forced = self.value("force").map_or(Some(false), Value::as_bool);
+        match (checked, is_forced.ok_or_else(|| Refusal::invalid("force must be true or false."))?) {
+            (Err(why), false) => Err(Refusal::invalid(format!(
+                "The {why}. To do it anyway, use the command line with --force, or send \"force\": true."
+            ))),
+            (Ok(()), _) | (_, true) => Ok(()),
+        }
+    }
+
     /// Refuses unless the field `confirm` repeats the name of the thing that the request destroys.
     pub fn confirm(&self, name: &str) -> Result<(), Refusal> {
         if self.value("confirm").and_then(Value::as_str) == Some(name) {

@@ -9,7 +9,9 @@ use super::nodes::Nodes;
 use super::round::Round;
 use super::standings::Standings;
 use super::survey::{MIN_ISR, Rules, Survey, Topic};
+use crate::client::internal;
 use crate::http::{Call, Caller, Refusal};
+use ottla_core::broker::{OPEN_DANGER, OPEN_REMEDY};
 use ottla_core::protocol::Text;
 use ottla_core::security::Operation;
 use serde_json::{Value, json};
@@ -81,7 +83,7 @@ impl Outlook {
             );
         }
         let groups = Standings::list(client, &mut round, survey);
-        let advice = advice(survey, &rules, &groups);
+        let advice = open_controllers(nodes).into_iter().chain(advice(survey, &rules, &groups)).collect();
         let groups = groups.silent.is_empty().then_some(groups.all.len());
         Ok(Outlook { taken: Instant::now(), rules, voters, disks, groups, advice })
     }
@@ -91,14 +93,24 @@ fn kept() -> MutexGuard<'static, BTreeMap<Caller, Arc<Outlook>>> {
     KEPT.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
+fn open_controllers(nodes: &Nodes) -> Option<Value> {
+    let ids = Some(nodes.open_controllers()).filter(|ids| !ids.is_empty())?;
+    let subject = counted(ids.len(), "controller demands", "controllers demand");
+    let sentence = format!("{subject} no secret or login. {OPEN_DANGER} {OPEN_REMEDY}");
+    let first: Vec<String> = ids.iter().take(NAMES_MAX).map(i64::to_string).collect();
+    Some(json!({ "kind": "open_controller", "about": "broker", "count": ids.len(), "names": first, "sentence": sentence }))
+}
+
 fn advice(survey: &Survey, rules: &Rules, groups: &Standings) -> Vec<Value> {
     let topics = |is_meant: &dyn Fn(&Topic) -> bool| -> Vec<&Text> {
         survey.topics.iter().filter(|topic| is_meant(topic)).map(|topic| &topic.name).collect()
     };
+    let is_of_users = |topic: &Topic| internal::topic(&topic.name).is_none();
     // A cluster of one broker can't have more replicas of its own topics, and the user did not choose them.
-    let single = topics(&|topic| topic.replication_factor() == 1 && (!topic.is_internal || survey.brokers.len() > 1));
-    let endless = topics(&|topic| !topic.is_internal && rules.get(&topic.name).is_some_and(grows_for_ever));
-    let idle = groups.all.iter().filter(|group| group.state == "Empty").map(|group| &group.name).collect();
+    let single = topics(&|topic| topic.replication_factor() == 1 && (is_of_users(topic) || survey.brokers.len() > 1));
+    let endless = topics(&|topic| is_of_users(topic) && rules.get(&topic.name).is_some_and(grows_for_ever));
+    let idle = groups.all.iter().filter(|group| group.state == "Empty").map(|group| &group.name);
+    let idle = idle.filter(|name| internal::group(name).is_none()).collect();
     let all = [
         ("replication_factor_1", "topic", single, "only one replica. If its broker fails, clients can't use it."),
         ("no_retention", "topic", endless, "no retention limit. Set retention.ms or retention.bytes before the disk is full."),

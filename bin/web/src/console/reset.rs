@@ -8,7 +8,7 @@ use super::input::{Input, is_dry_run, needed, patient};
 use super::standings::within;
 use super::survey::Survey;
 use crate::client::reset::{self, Adjusted, Goal, Move, NoPlan};
-use crate::client::{Client, Committer, GroupType, TopicPartition};
+use crate::client::{Client, Committer, GroupType, TopicPartition, internal};
 use crate::http::{Call, Refusal, Reply};
 use ottla_core::protocol::ErrorCode;
 use ottla_core::security::Operation;
@@ -36,7 +36,8 @@ struct Selection {
 /// `POST /api/groups/{group}/reset`
 pub fn reset(call: &mut Call) -> Result<Reply, Refusal> {
     let (name, is_dry_run) = (call.part("group").to_owned(), is_dry_run(call)?);
-    let input = Input::of(call, &["to", "time", "by", "offsets", "group", "topic", "partition"])?;
+    let input = Input::of(call, &["to", "time", "by", "offsets", "group", "topic", "partition", "force"])?;
+    input.allow(internal::check_group(&name))?;
     let (wish, selection) = (Wish::of(&input)?, Selection::of(&input)?);
     if !is_dry_run {
         input.confirm(&name)?;

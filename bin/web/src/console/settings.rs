@@ -3,6 +3,7 @@
 use super::input::{Input, is_dry_run, patient};
 use super::survey::Survey;
 use crate::client::Resource;
+use crate::client::internal::{self, Change};
 use crate::http::{Call, Refusal, Reply};
 use ottla_core::config::{Setting, Source, broker_setting, topic_setting};
 use ottla_core::protocol::messages::describe_configs::response::Configs;
@@ -15,12 +16,13 @@ const ORIGINS: [(Source, &str); 4] =
 /// `PATCH /api/topics/{topic}/settings`
 pub fn change(call: &mut Call) -> Result<Reply, Refusal> {
     let (topic, is_dry_run) = (Resource::topic(call.part("topic")), is_dry_run(call)?);
-    let input = Input::of(call, &["settings"])?;
+    let input = Input::of(call, &["settings", "force"])?;
     let settings = input.settings()?;
     if settings.is_empty() {
         return Err(Refusal::invalid(r#"Name a setting to change, such as {"settings": {"retention.ms": "86400000"}}."#));
     }
     let edits: Vec<(&str, Option<&str>)> = settings.iter().map(|(name, value)| (*name, value.as_deref())).collect();
+    input.allow(internal::check_topic(&topic.name, Change::Settings(&edits)))?;
     Survey::of_topic(call.client(), &topic.name)?;
     let client = patient(call);
     let before = client.configs(&topic, &[])?;

@@ -228,6 +228,7 @@ impl Standing {
         let topics: BTreeSet<&str> = self.partitions.keys().map(|at| at.topic.as_str()).collect();
         let shown = json!({
             "name": self.name.as_str(),
+            "is_internal": crate::client::internal::group(&self.name).is_some(),
             "state": self.state.as_str(),
             "protocol": self.protocol,
             "coordinator": self.coordinator,

@@ -10,6 +10,7 @@ use super::sizes::{Sizes, sum};
 use super::standings::{self, Standings};
 use super::survey::{MIN_ISR, Partition, Survey, Topic};
 use crate::client::Resource;
+use crate::client::internal::{self, Change};
 use crate::http::{Call, Refusal, Reply};
 use ottla_core::protocol::messages::create_topics::request;
 use ottla_core::protocol::{ErrorCode, Text};
@@ -26,7 +27,7 @@ pub fn list(call: &mut Call) -> Result<Reply, Refusal> {
     let nodes = Nodes::look(call)?;
     let (client, mut round) = (call.client(), Round::without(nodes.down()));
     let mut survey = Survey::of_all(client)?;
-    survey.topics.retain(|topic| listing.finds(&topic.name) && (has_internal || !topic.is_internal));
+    survey.topics.retain(|topic| listing.finds(&topic.name) && (has_internal || internal::topic(&topic.name).is_none()));
     let rules = survey.rules(client, &[MIN_ISR])?;
     survey.apply(client, &rules, &nodes)?;
     let mut measure = |topics: &[&Topic]| {
@@ -60,6 +61,7 @@ pub fn describe(call: &mut Call) -> Result<Reply, Refusal> {
     let topic = survey.topic(&name).ok_or_else(unknown)?;
     let mut shown = show(topic, &Sizes::of(client, &mut round, &nodes, &topic.partitions.iter().collect::<Vec<_>>()));
     shown["operations"] = topic.operations.iter().map(|operation| operation.name()).collect();
+    shown["content"] = json!(internal::topic(&name).map(|row| row.content));
     shown["settings"] = Value::Null;
     if topic.operations.contains(&Operation::DescribeConfigs) {
         shown["settings"] = settings::of_topic(client.configs(&Resource::topic(&name), &[])?);
@@ -101,7 +103,9 @@ pub fn create(call: &mut Call) -> Result<Reply, Refusal> {
 /// `POST /api/topics/{topic}/partitions`
 pub fn grow(call: &mut Call) -> Result<Reply, Refusal> {
     let name = call.part("topic").to_owned();
-    let count: i32 = Input::of(call, &["partitions"])?.needed_number("partitions", 1)?;
+    let input = Input::of(call, &["partitions", "force"])?;
+    let count: i32 = input.needed_number("partitions", 1)?;
+    input.allow(internal::check_topic(&name, Change::AddPartitions))?;
     Survey::of_topic(call.client(), &name)?;
     patient(call).create_partitions(&name, count, None)?;
     Ok(Reply::Json(json!({ "name": name, "partitions": count })))
@@ -110,7 +114,9 @@ pub fn grow(call: &mut Call) -> Result<Reply, Refusal> {
 /// `DELETE /api/topics/{topic}`
 pub fn delete(call: &mut Call) -> Result<Reply, Refusal> {
     let name = call.part("topic").to_owned();
-    Input::of(call, &[])?.confirm(&name)?;
+    let input = Input::of(call, &["force"])?;
+    input.allow(internal::check_topic(&name, Change::Delete))?;
+    input.confirm(&name)?;
     // The client would retry for a topic that does not exist.
     Survey::of_topic(call.client(), &name)?;
     patient(call).delete_topic(&name)?;
@@ -122,7 +128,7 @@ fn show(topic: &Topic, sizes: &Sizes) -> Value {
     json!({
         "name": topic.name.as_str(),
         "id": topic.id.to_string(),
-        "is_internal": topic.is_internal,
+        "is_internal": internal::topic(&topic.name).is_some(),
         "partitions": troubles.partitions,
         "replication_factor": topic.replication_factor(),
         "records": records(topic, sizes),

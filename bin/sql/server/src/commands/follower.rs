@@ -88,7 +88,13 @@ fn read(service: &Arc<Service>, client: &mut Client, topic_id: &str, ended: &Fla
             return Ok(());
         }
         applied?;
-        service.update(|view| view.reading_problem = polled.as_ref().err().map(Failure::to_string));
+        let problem = polled.as_ref().err().map(explain);
+        if let (Err(Failure::OutOfRange { .. }), Some(problem)) = (&polled, &problem)
+            && service.view().reading_problem.as_ref() != Some(problem)
+        {
+            error!(service.log, "{}", problem);
+        }
+        service.update(|view| view.reading_problem = problem);
         if polled.is_err() {
             if look(service, client).is_ok_and(|found| found.as_deref() != Some(topic_id)) {
                 return Ok(());
@@ -106,6 +112,16 @@ fn read(service: &Arc<Service>, client: &mut Client, topic_id: &str, ended: &Fla
             publish(service, &metastore);
         }
     }
+}
+
+/// The reason why the server can't read the command topic, with the remedy if records are gone.
+fn explain(failure: &Failure) -> String {
+    let Failure::OutOfRange { at: TopicPartition { topic, .. }, offset } = failure else { return failure.to_string() };
+    format!(
+        "the command topic {topic} has lost the record at offset {offset}, and with it definitions of streams, tables and queries. \
+         The usual cause is a limit in retention.ms or retention.bytes, or a deletion of records. Delete the topic with \
+         `ottla topic delete {topic} --force`. Then restore it from a backup, or run your statements again. All other topics stay"
+    )
 }
 
 fn apply(service: &Service, metastore: &mut Metastore, found: &Found<'_>) -> Result<(), String> {

@@ -5,7 +5,7 @@ use super::fields::{kind_name, merge, schema};
 use super::{Session, Visibility, explain};
 use crate::error::ApiError;
 use crate::queries::Deployed;
-use crate::settings::{INTERNAL_PREFIX, properties};
+use crate::settings::properties;
 use crate::streams::Transient;
 use ottla_client::topics::Topic;
 use ottla_client::{Client, Failure};
@@ -121,9 +121,7 @@ fn sources(session: &Session, kind: SourceKind) -> Result<Value, ApiError> {
 }
 
 fn topics(session: &Session, listing: &Listing) -> Result<Vec<Topic>, Failure> {
-    let is_hidden = |topic: &Topic| {
-        topic.is_internal || [INTERNAL_PREFIX, "_schemas", "_confluent"].iter().any(|start| topic.name.starts_with(start))
-    };
+    let is_hidden = |topic: &Topic| ottla_client::internal::topic(&topic.name).is_some() || topic.name.starts_with("_confluent");
     Ok(session
         .user
         .topics(None)?
