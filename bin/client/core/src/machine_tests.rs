@@ -85,6 +85,31 @@ fn each_flipped_bit_of_a_batch_is_an_error_that_names_its_offset() {
 }
 
 #[test]
+fn a_caller_that_takes_little_gets_the_partitions_of_all_brokers_in_turn() {
+    let (mut reader, mut exchange) = (Reader::new(OutOfRange::ContinueAt(EARLIEST)), Exchange::default());
+    let (places, mut leaders, mut taken) = ([at(), TopicPartition::new(&at().topic, 1)], led_by_1(), Vec::new());
+    leaders.topics[0].partitions.push(metadata::response::Partitions { partition_index: 1, leader_id: 2, ..Default::default() });
+    reader.assign(places.clone().map(|at| (at, Committed::at(0))).into());
+    assert!(reader.poll_fetched(&mut exchange).is_pending());
+    answer(&mut exchange, &leaders);
+    for _ in 0..4 {
+        assert!(reader.poll_fetched(&mut exchange).is_pending());
+        for (request, at) in exchange.take_outputs().requests.iter().zip(&places) {
+            let mut response = fetched(ErrorCode::None, batch(reader.positions()[at].offset));
+            response.responses[0].partitions[0].partition_index = at.partition;
+            let frame = encode_response(&response, request.versions.1, 0).concat().into();
+            exchange.deliver(request.id, Ok(Response { version: request.versions.1, frame, ..Response::default() }));
+        }
+        let polled = reader.poll(&mut exchange, &mut |found| {
+            taken.push(found.at.partition);
+            Flow::Enough
+        });
+        assert!(polled.is_ready());
+    }
+    assert_eq!(taken, [0, 1, 0, 1]);
+}
+
+#[test]
 fn a_truncated_last_batch_is_no_damage() {
     for length in 0..batch(8).len() {
         let mut rig = Rig::new();

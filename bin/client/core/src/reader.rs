@@ -160,7 +160,10 @@ impl Reader {
     ///
     /// Fails at a damaged batch, and stays before it. Also fails if no partition has a leader within the patience.
     pub fn poll(&mut self, exchange: &mut Exchange, take: &mut dyn FnMut(&Found<'_>) -> Flow) -> Poll<Result<Flow, Failure>> {
-        for fetched in ready!(self.poll_fetched(exchange)) {
+        let mut results = ready!(self.poll_fetched(exchange));
+        // A caller that has enough drops the rest, so the partitions of all brokers take turns.
+        results.sort_by_cached_key(|result| result.as_ref().map_or(u64::MAX, |fetched| self.partitions[&fetched.at].moved));
+        for fetched in results {
             let mut fetched = fetched?;
             while let Some(batch) = fetched.next_batch()? {
                 let mut offset = self.positions[&fetched.at].offset;
