@@ -44,7 +44,6 @@ impl Topology {
             .and_then(|(version, mut reader)| StreamsGroupTopologyValue::decode(&mut reader, version));
         let topology = Topology::of_record(value.map_err(|error| invalid(format!("The topology can't be stored: {error}.")))?);
         topology.check().map_err(invalid)?;
-        topology.subtopologies().iter().try_for_each(check_copartition_groups)?;
         Ok(topology)
     }
 
@@ -166,16 +165,11 @@ fn check_subtopology(one: &Subtopology) -> Result<(), String> {
     if let Some(topic) = one.repartition_source_topics.iter().find(|topic| topic.partitions < 0) {
         return Err(format!("The repartition topic {} can't have {} partitions.", topic.name, topic.partitions));
     }
-    Ok(())
-}
-
-/// Kafka answers an index outside the list of topics with `UNKNOWN_SERVER_ERROR`.
-fn check_copartition_groups(one: &Subtopology) -> Result<(), Refusal> {
     for group in &one.copartition_groups {
         let (sources, repartitioned) = (&group.source_topics, &group.repartition_source_topics);
         let found = picked(&one.source_topics, sources).count() + picked(&one.repartition_source_topics, repartitioned).count();
         if found < sources.len() + repartitioned.len() {
-            return Err(ErrorCode::UnknownServerError.into());
+            return Err(format!("A copartition group refers to a topic that subtopology {id} does not read."));
         }
     }
     Ok(())

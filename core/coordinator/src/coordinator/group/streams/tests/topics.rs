@@ -76,12 +76,12 @@ fn a_topology_that_is_too_large_or_ambiguous_is_refused() {
 }
 
 #[test]
-fn a_bad_copartition_index_gets_kafkas_error() {
+fn a_bad_copartition_index_is_refused_with_a_message() {
     for (source_topics, repartition_source_topics) in [(vec![1], vec![]), (vec![-1], vec![]), (vec![0], vec![0])] {
         let copartition_groups = vec![CopartitionGroups { source_topics, repartition_source_topics, ..Default::default() }];
-        let (rig, request) = (&mut rig(1), join_with("a", vec![Subtopologies { copartition_groups, ..counter() }]));
-        let caller = rig.ask(0, Question::StreamsGroupHeartbeat(Box::new(request)));
-        assert!(matches!(rig.answer(caller), Some(Err(ErrorCode::UnknownServerError))));
+        let answer = send(&mut rig(1), join_with("a", vec![Subtopologies { copartition_groups, ..counter() }])).response;
+        assert_eq!(answer.error_code, ErrorCode::StreamsInvalidTopology.code());
+        assert!(answer.error_message.is_some_and(|text| text.contains("copartition group")));
     }
 }
 
