@@ -267,7 +267,7 @@ fn a_backup_saves_the_exact_start_offset_of_a_share_group() {
     produce(&source, "jobs", "a\nb\n");
     connect(&source).alter_share_offsets("workers", &[(at.clone(), 0)].into()).unwrap();
     source.print(&words("kafka-console-share-consumer --topic jobs --group workers --max-messages 1"));
-    assert_eq!(connect(&source).late_share_offsets("workers").unwrap()[&at].start, Some(0));
+    assert_eq!(connect(&source).late_share_offsets("workers").unwrap()[&at].start, Some(1));
     create(&source);
     target.print(&restore(&place(&source), ""));
     assert_eq!(connect(&target).share_offsets("workers").unwrap()[&at].start, Some(1));

@@ -25,7 +25,10 @@ const TOOLS: [(&str, &str); 7] = [
 ];
 
 /// Where the brokers differ: the beginning of the commands' names, Kafka's text and Ottla's. `differences.md` has the reasons.
-const DIFFERENT: [(&str, &str, &str); 3] = [
+const DIFFERENT: [(&str, &str, &str); 6] = [
+    ("share-live", "0             0\n", "3             0\n"),
+    ("share-empty", "3             0\n", "4             0\n"),
+    ("share-describe-all", "3             0\n", "4             0\n"),
     ("share-live-members-verbose", "3             jobs", "2             jobs"),
     ("share-live-state-verbose", "3            3", "2            2"),
     ("share-empty-state-verbose", "4            3", "3            2"),

@@ -6,7 +6,7 @@
 use crate::cluster::{Cluster, passing};
 use crate::error::{Result, some_of};
 use crate::progress::warn;
-use ottla_client::{Failure, Target};
+use ottla_client::{Failure, LATEST, Target, TopicPartition};
 use ottla_core::api::SHARE_COUNTS;
 use ottla_core::controller::CONSUMER_OFFSETS;
 use ottla_core::protocol::messages::{alter_share_group_offsets as alter_share, describe_share_group_offsets as describe_share};
@@ -193,14 +193,19 @@ impl Cluster {
         Ok(answer.topics.iter().flat_map(|topic| &topic.partitions).map(|one| one.error_code).collect())
     }
 
+    /// An offset beyond the end of its log becomes that end. The broker would refuse it.
     fn alter_share(&mut self, coordinator: Target, id: &str, group: &Group) -> Result<Vec<i16>> {
         use alter_share::request::{Partitions, Topics};
-        let partition =
-            |(number, (offset, _)): (&i32, &(i64, String))| Partitions { partition_index: *number, start_offset: *offset };
-        let topics = group
-            .offsets
-            .iter()
-            .map(|(name, all)| Topics { topic_name: name.into(), partitions: all.iter().map(partition).collect() });
+        let at = |name: &String, number: &i32| TopicPartition::new(&name.into(), *number);
+        let places = group.offsets.iter().flat_map(|(name, all)| all.keys().map(move |number| at(name, number)));
+        let ends = self.offsets(&places.collect::<Vec<_>>(), LATEST)?;
+        let topics = group.offsets.iter().map(|(name, all)| {
+            let partitions = all.iter().map(|(number, (offset, _))| Partitions {
+                partition_index: *number,
+                start_offset: ends[&at(name, number)].min(*offset),
+            });
+            Topics { topic_name: name.into(), partitions: partitions.collect() }
+        });
         let answer = self.client.ask(coordinator, &alter_share::Request { group_id: id.into(), topics: topics.collect() })?;
         let codes = answer.responses.iter().flat_map(|topic| &topic.partitions).map(|one| one.error_code);
         Ok([answer.error_code].into_iter().chain(codes).collect())

@@ -61,7 +61,7 @@ impl Client {
         })
     }
 
-    /// The offsets as Kafka's clients see them: without counts, and with start offsets that are one acknowledgement behind.
+    /// The offsets as Kafka's clients see them: without counts. Kafka's start offsets are one acknowledgement behind.
     pub fn late_share_offsets(&mut self, group: &str) -> Result<ShareOffsets, Failure> {
         let groups = vec![describe::request::Groups { group_id: group.into(), topics: None }];
         self.ask_coordinator(group, &DescribeShareGroupOffsetsRequest { groups }, |answer| {
@@ -75,7 +75,7 @@ impl Client {
         coordinator: i32,
         groups: &[Text],
     ) -> Result<BTreeMap<Text, Result<ShareOffsets, Failure>>, Failure> {
-        // The last name asks Ottla for the counts and the exact start offsets. Kafka takes it for an unknown group.
+        // The last name asks Ottla for the counts. Kafka takes it for an unknown group.
         let names = groups.iter().cloned().chain([Text::from(SHARE_COUNTS)]);
         let request = DescribeShareGroupOffsetsRequest {
             groups: names.map(|group_id| describe::request::Groups { group_id, topics: None }).collect(),

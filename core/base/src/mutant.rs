@@ -358,6 +358,8 @@ catalogue! {
     CloseReleasesOthers = 230,
     /// A coordinator confirms the reset of a share group to an earlier offset, and keeps the later one.
     ShareResetOnlyForward = 231,
+    /// The epoch of a share session chooses the partition that a fetch asks first, so acknowledgements can make it skip some for ever.
+    TurnsFollowEpoch = 232,
     /// A member of a streams group gets an active task that another process has not given up.
     TaskRevocationNotAwaited = 240,
     /// A member of a streams group gets a task that its process still has in the other role.

@@ -8,7 +8,6 @@ pub const MATCH: i8 = 2;
 pub const WHY: i8 = 100;
 /// The beginning of the message for [`WHY`] if the broker allows the operation.
 pub const WHY_ALLOWED: &str = "ALLOWED";
-/// Ottla's extension for its own tools. If a DescribeShareGroupOffsets request also names this group, the start offsets are exact,
-/// and each has a message such as `locked=3 dead=7`. Otherwise they are one acknowledgement behind, as in Kafka. The response has
-/// no entry for this group.
+/// Ottla's extension for its own tools. If a DescribeShareGroupOffsets request also names this group, each partition has a message
+/// such as `locked=3 dead=7`. The response has no entry for this group.
 pub const SHARE_COUNTS: &str = "__ottla_counts";

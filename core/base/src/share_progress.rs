@@ -37,9 +37,6 @@ pub struct Progress {
     pub dead: u64,
     /// The group has finished all other records before `end`.
     pub unfinished: Vec<Unfinished>,
-    /// The start offset as Kafka describes it. It is not stored: only a coordinator's listing has it.
-    #[doc(hidden)]
-    pub late_start: Option<i64>,
 }
 
 /// Neighbouring records in the same state.
@@ -104,18 +101,6 @@ impl Progress {
         self.unfinished.first().map_or(self.end, |first| first.offsets.start)
     }
 
-    /// Whether a lock of the previous state has ended. A record that is locked again has a higher count.
-    #[doc(hidden)]
-    pub fn ends_lock_of(&self, last: &Progress) -> bool {
-        let mut rest = self.unfinished.iter().peekable();
-        last.unfinished.iter().filter(|held| held.standing == Standing::Locked).any(|held| {
-            while rest.next_if(|range| range.offsets.end < held.offsets.end).is_some() {}
-            rest.peek().is_none_or(|range| {
-                range.offsets.start > held.offsets.start || (range.count, range.standing) != (held.count, held.standing)
-            })
-        })
-    }
-
     /// Forgets the offsets from `end` on.
     #[doc(hidden)]
     pub fn truncate(&mut self, end: i64) {
@@ -164,7 +149,7 @@ impl Progress {
             let (count, standing) = (bytes.try_get_u8().ok()?, *STANDINGS.get(usize::from(bytes.try_get_u8().ok()?))?);
             unfinished.push(Unfinished { offsets: first..next, count, standing });
         }
-        Some(Progress { stamp, leader_epoch, end, dead, unfinished, late_start: None })
+        Some(Progress { stamp, leader_epoch, end, dead, unfinished })
     }
 }
 
@@ -191,7 +176,7 @@ mod tests {
     fn with(end: i64, ranges: &[(i64, i64)]) -> Progress {
         let unfinished =
             ranges.iter().zip(STANDINGS).map(|(at, standing)| Unfinished { offsets: at.0..at.1, count: 2, standing });
-        Progress { stamp: 7, leader_epoch: 3, end, dead: 4, unfinished: unfinished.collect(), late_start: None }
+        Progress { stamp: 7, leader_epoch: 3, end, dead: 4, unfinished: unfinished.collect() }
     }
 
     #[test]

@@ -1,19 +1,23 @@
 //! DescribeShareGroupOffsets: the start offsets of share groups (KIP-932), and their lag (KIP-1226).
 //!
-//! The lag is the number of unfinished offsets. Only the partitions' leaders know where their logs end, so the broker asks them
-//! after the coordinator has answered.
+//! The lag is the number of unfinished offsets. Only the partitions' leaders know where their logs begin and end, so the broker
+//! asks them after the coordinator has answered.
 
 use super::SHARE_COUNTS;
 use super::questions::{Answers, Questions, expect, for_each, refuse_repeated, to_group, with_answers};
 use super::share_offsets::{outcome, question};
 use super::{TopicKey, View};
+use crate::config::share::{ShareSettings, Start};
+use crate::controller::ConfigResource;
 use crate::coordinator::group::{ProgressAction, ProgressByLog};
 use crate::ids::LogId;
 use crate::protocol::messages::describe_share_group_offsets::{Request, Response, request, response};
 use crate::protocol::{ErrorCode, Uuid};
 use crate::security::{Operation, ResourceType};
+use crate::share::backlog::Backlog;
 use crate::share::{Progress, Standing};
 use crate::sorted::SortedMap;
+use core::ops::Range;
 
 /// A response that lacks the lags.
 #[derive(Debug, Default)]
@@ -27,10 +31,7 @@ pub(crate) struct OffsetsReport {
 pub(crate) struct OpenLag {
     /// The positions of its group, topic and partition in the response.
     place: [usize; 3],
-    delivered_end: i64,
-    unfinished: i64,
-    /// Whether an administrator has set the start. As in Kafka, a start beyond the end of the log then has a negative lag.
-    is_reset: bool,
+    progress: Progress,
 }
 
 /// Asks the coordinator of each group.
@@ -43,7 +44,7 @@ pub(crate) fn questions(view: &View<'_>, request: &Request) -> Questions {
     refuse_repeated(questions, request.groups.iter().map(|asked| &asked.group_id))
 }
 
-/// Answers the client in version 0, which has no lag.
+/// Answers the client without the help of leaders.
 pub(crate) fn respond(view: &View<'_>, request: &Request, answers: Answers) -> Response {
     OffsetsReport::new(view, request, answers).response
 }
@@ -56,6 +57,7 @@ impl OffsetsReport {
             let mut group = response::Groups { group_id: asked.group_id.clone(), ..Default::default() };
             match answer.map(expect::<ProgressByLog>) {
                 Ok(states) => {
+                    let states = with_known_starts(view, &asked.group_id, states);
                     let topics = asked.topics.clone().unwrap_or_else(|| all_topics(view, &states));
                     group.topics =
                         topics.into_iter().enumerate().map(|topic| report.topic(view, topic, &states, has_counts)).collect();
@@ -77,40 +79,39 @@ impl OffsetsReport {
         let topic = view.topic(TopicKey::Name(&asked.topic_name));
         let (error_code, error_message) = outcome(topic.err().filter(|error| *error == ErrorCode::TopicAuthorizationFailed));
         let unknown = response::Partitions { start_offset: -1, error_code, error_message, ..Default::default() };
-        let start = |progress: &Progress| progress.late_start.filter(|_| !has_counts).unwrap_or_else(|| progress.start());
         let (mut partitions, mut seen) = (Vec::new(), crate::sorted::SortedSet::new());
         for partition_index in asked.partitions.into_iter().filter(|number| seen.insert(*number)) {
             let mut entry = response::Partitions { partition_index, ..unknown.clone() };
             let stored = topic.ok().and_then(|topic| states.get_key_value(&topic.partition(partition_index)?.log_id));
-            if let Some((log_id, progress)) = stored.filter(|(_, progress)| start(progress) != -1) {
-                (entry.start_offset, entry.leader_epoch) = (start(progress), progress.leader_epoch.max(0));
+            if let Some((log_id, progress)) = stored.filter(|(_, progress)| progress.end >= 0) {
+                (entry.start_offset, entry.leader_epoch) = (progress.start(), progress.leader_epoch.max(0));
                 let locked = progress.count(|standing| standing == Standing::Locked);
                 entry.error_message = has_counts.then(|| format!("locked={locked} dead={}", progress.dead).into());
                 let place = [self.response.groups.len(), position, partitions.len()];
-                let lag = OpenLag {
-                    place,
-                    delivered_end: progress.end,
-                    unfinished: progress.count(|_| true),
-                    is_reset: progress.leader_epoch < 0,
-                };
-                self.open.entry(*log_id).or_default().push(lag);
+                self.open.entry(*log_id).or_default().push(OpenLag { place, progress: progress.clone() });
             }
             partitions.push(entry);
         }
         response::Topics { topic_id: topic.map_or(Uuid::ZERO, |topic| topic.id.into()), topic_name: asked.topic_name, partitions }
     }
 
-    /// Takes the high watermark of a log. Without one, the lag stays unknown.
-    pub(crate) fn settle(&mut self, log_id: LogId, end: Option<i64>) {
-        for OpenLag { place: [group, topic, partition], delivered_end, unfinished, is_reset } in
-            self.open.remove(&log_id).unwrap_or_default()
-        {
-            // A deposed leader may report an end that the group has passed.
-            let end = end.map(|end| if is_reset { end } else { end.max(delivered_end) });
-            let lag = end.map_or(-1, |end| end.saturating_sub(delivered_end).saturating_add(unfinished));
-            self.response.groups[group].topics[topic].partitions[partition].lag = lag;
+    /// Takes the offsets of a log. Without them, the lag stays unknown.
+    pub(crate) fn settle(&mut self, log_id: LogId, log: Option<Range<i64>>) {
+        for OpenLag { place: [group, topic, partition], progress } in self.open.remove(&log_id).unwrap_or_default() {
+            let unknown = Backlog { start: progress.start(), lag: -1 };
+            let Backlog { start, lag } = log.as_ref().map_or(unknown, |log| Backlog::of(&progress, log));
+            let entry = &mut self.response.groups[group].topics[topic].partitions[partition];
+            (entry.start_offset, entry.lag) = (start, lag);
         }
     }
+}
+
+/// A group that begins with the earliest record has its start before any member fetches.
+fn with_known_starts(view: &View<'_>, group: &str, mut states: ProgressByLog) -> ProgressByLog {
+    if ShareSettings::of(view.cluster.configs(&ConfigResource::Group(group.to_owned())), view.settings).start == Start::Earliest {
+        states.values_mut().for_each(|progress| progress.end = progress.end.max(0));
+    }
+    states
 }
 
 /// The partitions of a group in the topics that the client may see.

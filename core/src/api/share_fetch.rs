@@ -2,8 +2,9 @@
 //! and writes the response. `broker::sharing` does the work.
 
 use super::View;
-use super::share_job::{INVALID, ShareJob, ShareRequest, UNKNOWN, error_fields, member, named_partitions, share_response};
+use super::share_job::{INVALID, ShareJob, ShareRequest, error_fields, member, named_partitions, share_response};
 use crate::ids::TopicPartition;
+use crate::protocol::ErrorCode;
 use crate::protocol::messages::share_fetch::{Request, Response, response};
 use crate::share::Fault;
 use crate::share::delivery::Demand;
@@ -24,7 +25,7 @@ pub(crate) fn read(view: &View<'_>, request: Request) -> Result<ShareRequest, Fa
         return Err(INVALID);
     }
     if ![BATCH_OPTIMIZED, RECORD_LIMIT].contains(&request.share_acquire_mode) {
-        return Err(UNKNOWN);
+        return Err((ErrorCode::InvalidRequest, "The acquire mode must be 0 (batch_optimized) or 1 (record_limit)."));
     }
     let forgotten = request.forgotten_topics_data.iter().flat_map(|topic| {
         topic.partitions.iter().map(|partition| TopicPartition { topic: topic.topic_id.into(), partition: *partition })

@@ -18,8 +18,6 @@ use crate::sorted::{SortedMap, SortedSet};
 /// The length of a UUID with hyphens.
 const MEMBER_ID_BYTES_MAX: usize = 36;
 pub(super) const INVALID: Fault = (ErrorCode::InvalidRequest, "");
-/// Kafka's answer to an unknown group, topic id or acquire mode. It has no message.
-pub(crate) const UNKNOWN: Fault = (ErrorCode::UnknownServerError, "");
 
 /// The partitions that a request names, each with its acknowledgements.
 pub(crate) type Named = SortedMap<TopicPartition, Vec<WireBatch>>;
@@ -46,6 +44,12 @@ pub(crate) struct ShareJob {
     pub(crate) parts: SortedMap<TopicPartition, Part>,
     /// The logs in whose queues it has waited, in the order in which it prefers them.
     pub(crate) queues: Vec<LogId>,
+    /// The number of `queues` that it has asked in turn.
+    pub(crate) asked: usize,
+    /// Whether it has waited for one of them in its turn.
+    pub(crate) has_awaited_turn: bool,
+    /// Whether the broker has dropped one of them. The fetch then ends as soon as it has asked the others.
+    pub(crate) has_lost_partition: bool,
     /// Whether it has stopped waiting for records.
     pub(crate) is_due: bool,
     /// The revision that the coordinator has yet to store, for each log.
@@ -146,6 +150,11 @@ impl Part {
 }
 
 impl ShareJob {
+    /// The only log that may give it records now. `None`: any may.
+    pub(crate) fn turn(&self) -> Option<LogId> {
+        self.queues.get(self.asked).copied()
+    }
+
     /// The entry of a partition in the response.
     pub(crate) fn part(&mut self, place: TopicPartition, log_id: LogId) -> &mut Part {
         self.parts.entry(place).or_insert_with(|| Part { log_id: Some(log_id), ..Part::default() })

@@ -9,11 +9,12 @@ use super::coordinator_work::{CoordinatorWork, Part};
 use super::coordinators::{Coordinators, Kind, OfKind};
 use super::parking::Parked;
 use super::refused_joins::Joiner;
+use super::sharing::{AwaitedEnds, Reset};
 use super::verification_messages::{OF_LEADERS, is_verification};
 use super::work::Work;
 use crate::api::describe_share_group_offsets::OffsetsReport;
-use crate::api::questions::{Answer, Question};
-use crate::api::{CoordinatorJob, ReplyTo};
+use crate::api::questions::{Answer, Question, Questions};
+use crate::api::{CoordinatorJob, ReplyTo, alter_share_group_offsets};
 use crate::controller::{ControllerRequest, ControllerResponse};
 use crate::coordinator::group::{Client, Groups};
 use crate::coordinator::transaction::{Producer, Transactions};
@@ -95,6 +96,23 @@ impl Broker {
         if questions.is_empty() {
             return job.respond(&self.local.view_for(now, reply), Vec::new(), reply, out);
         }
+        let open = alter_share_group_offsets::starts_to_check(&questions);
+        if !open.is_empty() {
+            return self.ask_for_ends(now, reply, AwaitedEnds::Alter(Reset { client: client.clone(), job, questions, open }));
+        }
+        self.ask_questions(now, reply, client, job, questions, out);
+    }
+
+    /// Parks a request, and gives its questions to their coordinators.
+    pub(super) fn ask_questions(
+        &mut self,
+        now: Now,
+        reply: ReplyTo,
+        client: &Client,
+        job: Box<CoordinatorJob>,
+        questions: Questions,
+        out: &mut Outputs,
+    ) {
         let open = self.changes.is_change(reply.connection, &job).then(|| {
             let groups = questions.first().and_then(|(log_id, _)| self.groups(log_id.ok()?));
             Changes::of_groups(&self.local.view_of(now, reply), client.address, &job, groups)
@@ -170,7 +188,7 @@ impl Broker {
                 self.note_join(*joiner, answer);
             }
             self.changes.groups_answered(caller.request, self.local.controller.state(), &answers);
-            if let (CoordinatorJob::DescribeShareGroupOffsets(request), 1..) = (&*job, reply.version) {
+            if let CoordinatorJob::DescribeShareGroupOffsets(request) = &*job {
                 let report = OffsetsReport::new(&self.local.view_for(now, reply), request, answers);
                 return self.answer_with_share_lag(now, reply, report, out);
             }

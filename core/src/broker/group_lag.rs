@@ -15,7 +15,8 @@
 //! little-endian. A question is the byte 0, then one entry for each committed offset. The entry has the log id (u64), the
 //! committed offset (i64), and a byte that is 1 if the coordinator needs the timestamp. An answer is the byte 1, then entries
 //! with log id (u64), committed offset (i64), high watermark (i64) and timestamp (i64). The timestamp is that of the first
-//! unread record, -1 for none, or `i64::MAX` if the group has read all records.
+//! unread record, -1 for none, or `i64::MAX` if the group has read all records. If a log begins after an offset in the question,
+//! a further message comes before the answer: the byte 2, then entries with log id (u64) and the start of the log (i64).
 
 use super::Broker;
 use crate::coordinator::group::{Groups, belongs_to};
@@ -40,6 +41,8 @@ const ANSWER_MS: u64 = 250;
 const SPAN_MS_MAX: i64 = 250;
 const QUESTION: u8 = 0;
 const ANSWER: u8 = 1;
+const STARTS: u8 = 2;
+const START_BYTES: usize = 16;
 const QUESTION_BYTES: usize = 17;
 const ANSWER_BYTES: usize = 32;
 /// An answer without a timestamp.
@@ -77,6 +80,8 @@ pub(crate) struct GroupLag {
     open: SortedMap<(LogId, Offset), Vec<Text>>,
     /// The last answer for each group and partition.
     measures: SortedMap<(Text, LogId), Measure>,
+    /// The starts of the logs that have deleted records before a group got them.
+    starts: SortedMap<LogId, Offset>,
     /// Reads and searches of batches under way, for other coordinators or this one.
     reads: SortedMap<Question, Look>,
 }
@@ -97,6 +102,11 @@ struct Measure {
 }
 
 impl GroupLag {
+    /// The start of a log if it has passed a group, and otherwise a lower offset.
+    pub(super) fn log_start(&self, log_id: LogId) -> Offset {
+        self.starts.get(&log_id).copied().unwrap_or(Offset(0))
+    }
+
     /// The high watermark and the timestamp of a group's first unread record, as last measured.
     pub(super) fn measured(&self, group: &Text, log_id: LogId) -> Option<(Offset, Option<i64>)> {
         self.measures.get(&(group.clone(), log_id)).map(|measure| (measure.end, measure.time))
@@ -168,6 +178,7 @@ impl Broker {
             let key = (group.clone(), log_id);
             measures.extend(self.group_lag.measures.get(&key).map(|measure| (key, *measure)));
         }
+        self.group_lag.starts.retain(|log_id, start| open.range((*log_id, Offset(i64::MIN))..(*log_id, *start)).next().is_some());
         let mut questions: SortedMap<BrokerId, BytesMut> = SortedMap::new();
         open.retain(|&(log_id, offset), groups| {
             let Some(leader) = self.local.leaders.get(log_id).and_then(|known| known.leader) else { return false };
@@ -196,13 +207,28 @@ impl Broker {
     pub(super) fn group_lag_message(&mut self, now: Now, from: BrokerId, mut message: Bytes, out: &mut Outputs) {
         match message.try_get_u8() {
             Ok(QUESTION) => {
-                let mut answer = BytesMut::from(&[ANSWER][..]);
+                let (mut starts, mut answer) = (BytesMut::from(&[STARTS][..]), BytesMut::from(&[ANSWER][..]));
                 while message.len() >= QUESTION_BYTES {
                     let (log_id, offset) = (LogId(message.get_u64_le()), Offset(message.get_i64_le()));
                     self.look_at_lag(from, log_id, offset, message.get_u8() != 0, &mut answer, out);
+                    let replica = self.local.view(now).replica(log_id);
+                    if let Some(start) =
+                        replica.map(|(partition, raft)| partition.log_start(raft)).filter(|start| *start > offset)
+                    {
+                        starts.put_u64_le(log_id.0);
+                        starts.put_i64_le(start.0);
+                    }
                 }
-                if answer.len() > 1 {
-                    self.send_group_lag(now, from, answer.freeze(), out);
+                for message in [starts, answer].into_iter().filter(|message| message.len() > 1) {
+                    self.send_group_lag(now, from, message.freeze(), out);
+                }
+            }
+            Ok(STARTS) => {
+                while message.len() >= START_BYTES {
+                    let (log_id, start) = (LogId(message.get_u64_le()), Offset(message.get_i64_le().max(0)));
+                    if self.cluster().partition_of(log_id).is_some() {
+                        self.group_lag.starts.insert(log_id, start);
+                    }
                 }
             }
             Ok(ANSWER) => {

@@ -37,7 +37,7 @@ pub(crate) enum Work {
     /// For records of a share group, or for its coordinator.
     Share(Box<crate::api::share_job::ShareJob>),
     /// For the ends of the logs that a share group reads.
-    ShareLag(Box<crate::api::describe_share_group_offsets::OffsetsReport>),
+    ShareLag(Box<super::sharing::AwaitedEnds>),
     /// For markers of transactions to be written.
     WriteMarkers(MarkersJob),
     /// For the tally, whose records are in this log.

@@ -10,17 +10,21 @@
 //! | `read_ahead` | batches that the leader has read for the next fetches |
 //! | `delivery` | chooses the records for a fetch |
 //! | `share_partition` | a window, and the requests that wait for it |
+//! | `turns` | the order in which fetches ask the partitions |
+//! | `backlog` | the start offset and the lag |
 //! | `sessions` | share sessions |
 //! | `dead_letters` | builds the records for a dead-letter topic |
 //!
 //! `core/decisions/2026-12-29-share-groups-store-before-they-deliver.md` has the reasons.
 
 pub(crate) mod acknowledgement;
+pub(crate) mod backlog;
 pub(crate) mod dead_letters;
 pub(crate) mod delivery;
 pub(crate) mod read_ahead;
 pub(crate) mod sessions;
 pub(crate) mod share_partition;
+pub(crate) mod turns;
 pub(crate) mod window;
 
 pub use ottla_base::share_progress::{Cause, Progress, ProgressRecord, Standing, Unfinished};

@@ -132,7 +132,8 @@ impl Broker {
             }
             Question::Letters(batch) => return self.append_letters(now, own, log_id, &batch),
             Question::End => {
-                self.answer_call(own, Ok(Bytes::copy_from_slice(&raft.high_watermark().0.to_be_bytes())));
+                let start = self.local.partitions.get(log_id).map_or(0, |partition| partition.log_start(raft).0);
+                self.answer_call(own, Ok([raft.high_watermark().0.to_be_bytes(), start.to_be_bytes()].concat().into()));
                 return Ok(());
             }
         };
@@ -168,7 +169,12 @@ impl Broker {
             (Purpose::Store { key, stamp, revision }, Ok(_)) => self.share_stored(key, stamp, revision),
             (Purpose::Load(key) | Purpose::Store { key, .. }, Err(error)) => self.share_refused(&key, error),
             (Purpose::Lag { request }, answer) => {
-                self.share_lag_known(request, call.log_id, answer.ok().and_then(|mut end| end.try_get_i64().ok()), out);
+                let log = answer.ok().and_then(|mut bytes| {
+                    let end = bytes.try_get_i64().ok()?;
+                    // The start follows the end, but not from a broker of an older release.
+                    Some(bytes.try_get_i64().unwrap_or(0).max(0)..end)
+                });
+                self.log_end_known(now, request, call.log_id, log, out);
             }
             (Purpose::Letters { key, life, offsets }, answer) => self.letters_ended(now, &key, life, answer.map(|_| offsets)),
         }

@@ -2,18 +2,16 @@
 //!
 //! A group's coordinator reports the figures of its partitions, because it has them also while no member fetches.
 
-use super::calls::Purpose;
-use super::message::Question;
+use super::AwaitedEnds;
 use crate::api::ReplyTo;
 use crate::api::describe_share_group_offsets::OffsetsReport;
 use crate::broker::Broker;
-use crate::broker::parking::Parked;
-use crate::broker::work::Work;
 use crate::coordinator::group::Groups;
 use crate::ids::LogId;
 use crate::limits::METRICS_PARTITIONS_MAX;
 use crate::output::Outputs;
 use crate::protocol::Text;
+use crate::share::backlog::Backlog;
 use crate::share::{Progress, Standing};
 use crate::time::Now;
 
@@ -79,13 +77,14 @@ impl Broker {
             let (topic, partition) = self.named_partition(log_id)?;
             let locked = progress.count(|standing| standing == Standing::Locked);
             let measured = self.group_lag.measured(group, log_id);
-            let lag = measured.map(|(end, _)| end.0.max(progress.end) - progress.end + progress.count(|_| true));
+            let backlog = measured.map(|(end, _)| Backlog::of(progress, &(self.group_lag.log_start(log_id).0..end.0)));
+            let lag = backlog.map(|backlog| backlog.lag);
             let age_ms = measured.and_then(|(_, time)| time).map(|time| now.wall.0.saturating_sub(time).max(0));
             Some(ShareGroupMetrics {
                 group: group.to_string(),
                 topic: topic.to_owned(),
                 partition,
-                start_offset: progress.start(),
+                start_offset: backlog.map_or(progress.start(), |backlog| backlog.start),
                 lag,
                 lag_ms: if lag == Some(0) { lag } else { age_ms },
                 locked: if locked > 0 && self.group_states().any(|groups| groups.may_hold_locks(group)) { locked } else { 0 },
@@ -110,22 +109,9 @@ impl Broker {
         report: OffsetsReport,
         out: &mut Outputs,
     ) {
-        let logs: Vec<LogId> = report.open.keys().copied().collect();
-        if logs.is_empty() {
+        if report.open.is_empty() {
             return reply.answer(&report.response, out);
         }
-        let request = self.parking.park(Parked { reply, deadline: None, work: Work::ShareLag(Box::new(report)) });
-        for log_id in logs {
-            self.call(now, log_id, Question::End, Purpose::Lag { request });
-        }
-    }
-
-    pub(super) fn share_lag_known(&mut self, request: u64, log_id: LogId, end: Option<i64>, out: &mut Outputs) {
-        let Some(Parked { reply, work: Work::ShareLag(report), .. }) = self.parking.get_mut(request) else { return };
-        report.settle(log_id, end);
-        if report.open.is_empty() {
-            reply.answer(&report.response, out);
-            self.parking.take(request);
-        }
+        self.ask_for_ends(now, reply, AwaitedEnds::Describe(report));
     }
 }

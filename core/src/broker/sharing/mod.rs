@@ -6,9 +6,11 @@
 //! | `requests` | takes ShareFetch and ShareAcknowledge, and answers them |
 //! | `partitions` | loads, stores and drops share partitions |
 //! | `reads` | reads the log, and gives the records to waiting fetches |
+//! | `turns` | lets a fetch ask its partitions in a fair order |
 //! | `letters` | writes dead letters |
 //! | `calls` | asks the leader of another log, until it answers |
 //! | `message` | the bytes of those questions and answers |
+//! | `log_ends` | asks leaders where their logs begin and end, for administrators |
 //! | `figures` | lag and metrics |
 //!
 //! Invariant: a client hears of a delivery or an acknowledgement only after the group's coordinator has committed it.
@@ -16,14 +18,17 @@
 mod calls;
 mod figures;
 mod letters;
+mod log_ends;
 mod message;
 mod partitions;
 mod reads;
 mod requests;
 #[cfg(test)]
 mod tests;
+mod turns;
 
 pub use figures::{ShareGroupMetrics, ShareMetrics};
+pub(super) use log_ends::{AwaitedEnds, Reset};
 
 use super::Broker;
 use super::local::Local;
@@ -36,6 +41,7 @@ use crate::output::Outputs;
 use crate::protocol::Text;
 use crate::share::sessions::Sessions;
 use crate::share::share_partition::SharePartition;
+use crate::share::turns::Turns;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::time::{Instant, Now};
 use std::collections::VecDeque;
@@ -44,6 +50,9 @@ use std::collections::VecDeque;
 #[derive(Debug, Default)]
 pub(super) struct Sharing {
     sessions: Sessions,
+    turns: Turns,
+    /// The fetches that wait for a share partition in its turn.
+    awaited_turns: SortedSet<(Key, u64)>,
     calls: calls::Calls,
     /// Reads and searches under way, each with the life of its share partition.
     reads: SortedMap<u64, (Key, u64, reads::Read)>,
@@ -75,6 +84,8 @@ enum Timer {
     Request(u64),
     Partition(Key),
     Call(u64),
+    /// A fetch stops waiting for partitions in their turns.
+    Turns(u64),
 }
 
 impl Sharing {
@@ -139,6 +150,7 @@ impl Broker {
                 Timer::Request(number) => self.share_request_timed_out(now, number, out),
                 Timer::Partition(key) => self.share_timer(now, key),
                 Timer::Call(number) => self.send_call(now, number),
+                Timer::Turns(number) => _ = self.sharing.advanced.insert(number),
             }
         }
     }

@@ -4,7 +4,6 @@
 use super::calls::Purpose;
 use super::message::Question;
 use super::{Key, Timer};
-use crate::api::share_job::UNKNOWN;
 use crate::broker::Broker;
 use crate::config::share::{ShareSettings, Start};
 use crate::controller::ConfigResource;
@@ -72,6 +71,7 @@ impl Broker {
             self.write_letters(now, key, out);
             self.ask_about_share(now, key);
         }
+        self.end_awaited_turns(key);
         if let Some(share) = self.local.share(key) {
             self.sharing.timers.set(Timer::Partition(key.clone()), share.next_deadline().max(now.monotonic.plus_ms(1)));
         }
@@ -175,7 +175,8 @@ impl Broker {
 
     /// The coordinator has refused a question for good.
     pub(super) fn share_refused(&mut self, key: &Key, error: ErrorCode) {
-        self.drop_share(key, if error == ErrorCode::GroupIdNotFound { UNKNOWN } else { NOT_LEADER });
+        let unknown = (ErrorCode::UnknownTopicOrPartition, "No member of this share group subscribes to the topic.");
+        self.drop_share(key, if error == ErrorCode::GroupIdNotFound { unknown } else { NOT_LEADER });
     }
 
     /// Ends locks and pauses, and reviews the share partition.
@@ -218,7 +219,10 @@ impl Broker {
         for number in share.queue.union(&share.writers) {
             let Some(job) = self.parking.share_job(*number) else { continue };
             job.unstored.remove(&key.log_id);
-            job.demand.records = 0;
+            job.has_lost_partition = true;
+            if job.turn().is_none() {
+                job.demand.records = 0;
+            }
             let part = job.part(place, key.log_id);
             (part.error, part.delivery) = (Some(fault), Default::default());
             part.fail_unstored(share.storage.revision, fault);

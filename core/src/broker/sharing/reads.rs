@@ -74,7 +74,9 @@ impl Broker {
         let reads_committed = share.settings.reads_committed;
         let end = if reads_committed { stable } else { raft.high_watermark() }.0;
         loop {
-            let (request, window) = (*share.queue.first()?, share.window.as_mut()?);
+            let mut turn_of = |request: u64| self.parking.share_job(request).and_then(|job| job.turn());
+            let request = share.queue.iter().copied().find(|request| turn_of(*request).is_none_or(|turn| turn == key.log_id))?;
+            let window = share.window.as_mut()?;
             let job = self.parking.share_job(request).expect("a request leaves its queues when it ends");
             if job.demand.is_met() {
                 share.queue.remove(&request);
@@ -88,11 +90,15 @@ impl Broker {
             }
             let part = job.parts.entry(place).or_default();
             part.log_id = Some(key.log_id);
-            let ranges = part.delivery.ranges.len();
+            let (ranges, is_first) = (part.delivery.ranges.len(), job.demand.bytes == 0);
             part.delivery.fill(&mut job.demand, window, &mut share.read, &share.settings);
             self.sharing.advanced.insert(request);
             if part.delivery.ranges.len() > ranges {
                 let revision = if self.config.mutant.is(Mutant::DeliveredBeforeStored) { 0 } else { window.revision() };
+                // A partition that only fills the rest of a fetch keeps its turn.
+                if is_first || !job.demand.is_met() {
+                    self.sharing.turns.take(&key.group, key.log_id);
+                }
                 job.await_revision(request, key.log_id, share, revision);
                 if job.demand.has_enough() {
                     share.queue.remove(&request);

@@ -5,7 +5,7 @@
 //! The locks begin only then.
 
 use super::{Key, Timer};
-use crate::api::share_job::{ShareJob, ShareRequest, UNKNOWN};
+use crate::api::share_job::{ShareJob, ShareRequest};
 use crate::api::{ReplyTo, TopicKey, share_acknowledge, share_fetch};
 use crate::broker::Broker;
 use crate::broker::parking::Parked;
@@ -44,16 +44,11 @@ impl Broker {
         request: Result<ShareRequest, Fault>,
         out: &mut Outputs,
     ) {
-        let has_unknown_topic = request.as_ref().is_ok_and(|request| self.brings_unknown_topic(request));
         let (added, request) = match request.and_then(|request| Ok((self.enter_session(reply.connection, &request)?, request))) {
             Ok(entered) => entered,
             Err(fault) => return self.reply_to_share(now, reply, Err(fault), out),
         };
         let ShareRequest { member, epoch, has_renewals, named, demand, wait_ms, .. } = request;
-        if has_unknown_topic {
-            self.keep_session_in_step(now, reply, &member, epoch, &added);
-            return self.reply_to_share(now, reply, Err(UNKNOWN), out);
-        }
         let allowance = self.fetch_allowance(now, reply.connection);
         let mut demand = demand.filter(|_| epoch != CLOSE && allowance.is_some()).unwrap_or_default();
         demand.bytes_max = demand.bytes_max.min(allowance.and_then(|bytes| bytes.try_into().ok()).unwrap_or(0));
@@ -71,29 +66,6 @@ impl Broker {
             self.close_share_session(&arrival.member);
         } else if wants_records {
             self.join_queues(now, &arrival, epoch, &added, out);
-        }
-    }
-
-    /// Whether a request names a topic id that neither the broker nor the session knows. As in Kafka, it then fails as a whole.
-    /// A topic that is deleted during a session fails only its own partitions.
-    fn brings_unknown_topic(&mut self, request: &ShareRequest) -> bool {
-        request.named.keys().any(|place| {
-            self.cluster().topic_by_id(place.topic).is_none()
-                && (request.epoch == OPEN
-                    || self.sharing.sessions.get_mut(&request.member).is_none_or(|session| !session.partitions.contains(place)))
-        })
-    }
-
-    /// A request that fails as a whole still closes its session, or makes the leader doubt the partitions that it has added.
-    fn keep_session_in_step(&mut self, now: Now, reply: ReplyTo, member: &Member, epoch: i32, added: &SortedSet<TopicPartition>) {
-        if epoch == CLOSE {
-            self.close_share_session(member);
-        }
-        for place in added {
-            let log_id = self.local.view_of(now, reply).log_of(TopicKey::Id(place.topic), place.partition);
-            if let Ok(log_id) = log_id {
-                self.doubt_share(&Key::new(log_id, &member.group));
-            }
         }
     }
 
@@ -149,13 +121,11 @@ impl Broker {
         (part.log_id, part.acknowledged, part.acknowledged_in) = (log_id, Some(revision.map(|_| ())), revision.unwrap_or(0));
     }
 
-    /// Lets a fetch wait for all partitions of its session. Each fetch begins with another one, so that none starves.
+    /// Lets a fetch wait for all partitions of its session.
     fn join_queues(&mut self, now: Now, arrival: &Arrival, epoch: i32, added: &SortedSet<TopicPartition>, out: &mut Outputs) {
         let Some(session) = self.sharing.sessions.get_mut(&arrival.member) else { return };
         session.fetch = Some(arrival.number);
-        let mut places: Vec<TopicPartition> = session.partitions.iter().copied().collect();
-        let turn = epoch.unsigned_abs() as usize % places.len().max(1);
-        places.rotate_left(turn);
+        let (places, mut queues) = (session.partitions.clone(), Vec::new());
         for place in places {
             let (log_id, key) = self.find_share(now, arrival, place);
             let key = key.and_then(|key| {
@@ -171,10 +141,7 @@ impl Broker {
                 (part.log_id, part.error) = (log_id, key.as_ref().err().copied());
             }
             match key {
-                Ok(key) => {
-                    job.queues.push(key.log_id);
-                    self.feed_fetches(now, &key, out);
-                }
+                Ok(key) => queues.push(key.log_id),
                 // The client should turn to the new leader without delay.
                 Err((ErrorCode::NotLeaderOrFollower, _)) => {
                     self.sharing.timers.set(Timer::Request(arrival.number), now.monotonic)
@@ -182,10 +149,23 @@ impl Broker {
                 Err(_) => {}
             }
         }
+        if self.config.mutant.is(Mutant::TurnsFollowEpoch) {
+            let turn = epoch.unsigned_abs() as usize % queues.len().max(1);
+            queues.rotate_left(turn);
+        } else {
+            self.sharing.turns.sort(&arrival.member.group, &mut queues);
+        }
+        if let Some(job) = self.parking.share_job(arrival.number).filter(|_| !queues.is_empty()) {
+            job.queues = queues;
+            self.begin_turns(now, arrival.number, out);
+        }
     }
 
     /// Answers a request if it is complete.
     pub(super) fn look_at_share_request(&mut self, now: Now, number: u64, out: &mut Outputs) {
+        if self.take_turns(now, number, out) {
+            return;
+        }
         let Some(job) = self.parking.share_job(number) else { return };
         let (timer, limit) = (Timer::Request(number), now.monotonic.plus_ms(SHARE_WRITE_MS_MAX));
         let deadline = self.sharing.timers.get(&timer);
@@ -233,6 +213,10 @@ impl Broker {
     /// reserved records become available.
     pub(in crate::broker) fn end_share_job(&mut self, number: u64, job: &mut ShareJob, sent: Option<Now>) {
         self.sharing.timers.cancel(&Timer::Request(number));
+        self.sharing.timers.cancel(&Timer::Turns(number));
+        if let Some(log_id) = job.turn() {
+            self.sharing.awaited_turns.remove(&(Key::new(log_id, &job.member.group), number));
+        }
         for key in job.queues.iter().map(|log_id| Key::new(*log_id, &job.member.group)) {
             if self.local.share_mut(&key).is_some_and(|share| share.leave_queue(number)) {
                 self.sharing.woken.insert(key);

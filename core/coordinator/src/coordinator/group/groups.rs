@@ -51,7 +51,6 @@ pub struct Live {
     pub(super) classic: ClassicGroups,
     pub(super) consumer: consumer::Live,
     share: share::Live,
-    late_starts: share::LateStarts,
     streams: streams::Live,
     pub(super) timers: Timers<Timer>,
     pub(super) expiry: expiry::Progress,
@@ -151,7 +150,7 @@ impl Coordinator for Groups {
             Question::StableOffsetFetch(request) => {
                 offsets::fetch(self, turn_now, &live.unknown_topics, caller, &client, request, true)
             }
-            Question::Progress(question) => progress::decide(self, turn_now, &mut live.late_starts, caller, question),
+            Question::Progress(question) => progress::decide(self, turn_now, caller, question),
             Question::OffsetDelete(request) => offsets::delete(self, turn_now, classic, caller, request),
             Question::DescribeGroup(id) => listing::describe(self, turn_now, classic, caller, &client, id),
             Question::ListGroups(request) => listing::list(self, turn_now, classic, caller, &request),

@@ -15,6 +15,7 @@
 //! | `commit` | commits of offsets, also in transactions |
 //! | `offsets` | committed offsets, their look-ups and deletions |
 //! | `progress` | how far share groups have come in their partitions |
+//! | `known_topics` | which partitions are new to a share group |
 //! | `by_topic` | a small map for the topics of a group |
 //! | `pending` | offsets in open transactions |
 //! | `listing` | lists, describes and deletes groups |
@@ -33,6 +34,7 @@ mod expiry;
 #[cfg(test)]
 mod foreign_tests;
 mod groups;
+mod known_topics;
 mod listing;
 mod members;
 mod offsets;

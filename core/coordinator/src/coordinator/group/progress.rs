@@ -5,13 +5,14 @@
 //! Clients never see that state, and it goes with its topic or its group.
 
 use super::groups::{Group, Groups};
-use super::{Answer, Turn, share};
+use super::{Answer, Turn, known_topics, share};
+use crate::controller::{ClusterState, TopicState};
 use crate::coordinator::{Caller, CoordinatorRecord};
 use crate::ids::LogId;
 use crate::limits::{COORDINATOR_BATCH_BYTES_MAX, EXPIRY_BYTES_PER_TURN};
 use crate::mutant::Mutant;
 use crate::protocol::{ErrorCode, Text};
-use crate::sorted::SortedMap;
+use crate::sorted::{SortedMap, SortedSet};
 use ottla_base::share_progress::{Progress, ProgressRecord, Standing};
 
 /// A question about the progress of a share group.
@@ -29,11 +30,11 @@ pub type ProgressByLog = SortedMap<LogId, Progress>;
 #[derive(Clone, Debug)]
 #[doc(hidden)]
 pub enum ProgressAction {
-    /// The answer has the state, if there is one.
+    /// The answer has the state. A new partition has one that begins at 0.
     Load(LogId),
     /// Replaces the state that has the stamp `expected`.
     Store { log_id: LogId, expected: u64, progress: Progress },
-    /// The answer has all states, and a negative start for the other partitions of subscribed topics.
+    /// The answer has all states, also of new partitions, and a negative start for the other partitions of subscribed topics.
     List,
     /// Sets start offsets. The answer has the new states.
     Alter(SortedMap<LogId, i64>),
@@ -41,40 +42,30 @@ pub enum ProgressAction {
     Delete(Vec<LogId>),
 }
 
-/// The leader epoch of the state that a deletion leaves.
+/// The leader epoch of a hidden state, such as the one that a deletion leaves.
 const DELETED: i32 = -2;
 
 static NONE: ProgressByLog = ProgressByLog::new();
 
-pub(super) fn decide(
-    groups: &Groups,
-    turn: &mut Turn<'_>,
-    late: &mut share::LateStarts,
-    caller: Caller,
-    question: ProgressQuestion,
-) {
-    match act(groups, turn, late, &question.group, question.action) {
+pub(super) fn decide(groups: &Groups, turn: &mut Turn<'_>, caller: Caller, question: ProgressQuestion) {
+    match act(groups, turn, &question.group, question.action) {
         Ok(states) => turn.answer(caller, Answer::Progress(states)),
         Err(error) => turn.refuse(caller, error),
     }
 }
 
-fn act(
-    groups: &Groups,
-    turn: &mut Turn<'_>,
-    late: &mut share::LateStarts,
-    id: &Text,
-    action: ProgressAction,
-) -> Result<ProgressByLog, ErrorCode> {
-    let stored = groups.progress(id);
+fn act(groups: &Groups, turn: &mut Turn<'_>, id: &Text, action: ProgressAction) -> Result<ProgressByLog, ErrorCode> {
+    let (stored, cluster) = (groups.progress(id), turn.context.cluster);
     let copy = |log_id: LogId| Some((log_id, stored.get(&log_id)?.clone()));
     match action {
-        ProgressAction::Load(log_id) => check_use(groups, turn, id, log_id).map(|()| copy(log_id).into_iter().collect()),
+        ProgressAction::Load(log_id) => {
+            check_use(groups, turn, id, log_id)?;
+            Ok(core::iter::once(copy(log_id).unwrap_or((log_id, Progress::at(0)))).collect())
+        }
         ProgressAction::Store { log_id, expected, progress } => {
             let stamp = stamp_of(stored, log_id);
             if stamp == expected || turn.context.mutant.is(Mutant::StaleProgressStored) {
                 check_use(groups, turn, id, log_id)?;
-                late.note(groups, id, log_id, &progress);
                 write(turn, id, log_id, Some(&progress));
             } else if stamp != progress.stamp {
                 return Err(ErrorCode::FencedStateEpoch);
@@ -82,12 +73,11 @@ fn act(
             Ok(ProgressByLog::new())
         }
         ProgressAction::List => {
-            let cluster = turn.context.cluster;
             let topics =
                 groups.share(id).into_iter().flat_map(|group| cluster.topics().filter(|topic| group.subscribes(&topic.name)));
             let mut all: ProgressByLog =
                 stored.keys().copied().filter(|log_id| is_listed(stored, *log_id)).filter_map(copy).collect();
-            all.iter_mut().for_each(|(log_id, progress)| progress.late_start = late.of(id, *log_id, progress));
+            all.extend(new_partitions(groups, cluster, id, cluster.topics()));
             if !groups.may_hold_locks(id) {
                 let locked =
                     all.values_mut().flat_map(|one| &mut one.unfinished).filter(|range| range.standing == Standing::Locked);
@@ -105,6 +95,9 @@ fn act(
             } else {
                 share::ShareGroup::create(groups, turn, id).map_err(|refusal| refusal.error)?
             }
+            let topics = topics_of(cluster, starts.keys());
+            known_topics::meet(groups, turn, id, topics.iter().copied());
+            known_topics::remember(turn, id, stored, topics.iter().map(|topic| topic.name.as_str()));
             let stamp = turn.context.random | 1;
             let kept = if turn.context.mutant.is(Mutant::ShareResetOnlyForward) { stored } else { &NONE };
             let new: ProgressByLog = starts
@@ -117,13 +110,39 @@ fn act(
         }
         ProgressAction::Delete(logs) => {
             check_empty(groups, id)?;
-            let deleted: ProgressByLog = logs.into_iter().filter(|log_id| is_listed(stored, *log_id)).filter_map(copy).collect();
+            let topics = topics_of(cluster, logs.iter());
+            let listed = logs.into_iter().filter(|log_id| is_listed(stored, *log_id)).filter_map(copy);
+            let deleted: ProgressByLog = listed.chain(new_partitions(groups, cluster, id, topics.iter().copied())).collect();
             check_size(id, deleted.len())?;
-            let fence = Progress::at(-1).stamped(turn.context.random | 1, DELETED);
+            topics.iter().for_each(|topic| known_topics::forget(turn, id, stored, &topic.name));
+            let fence = hidden(turn.context.random | 1);
             deleted.keys().for_each(|log_id| write(turn, id, *log_id, Some(&fence)));
             Ok(deleted)
         }
     }
+}
+
+/// The topics of these logs, each once.
+fn topics_of<'a, 'b>(cluster: &'a ClusterState, logs: impl Iterator<Item = &'b LogId>) -> Vec<&'a TopicState> {
+    let ids: SortedSet<_> = logs.filter_map(|log_id| Some(cluster.partition_of(*log_id)?.0)).collect();
+    ids.into_iter().filter_map(|id| cluster.topic_by_id(id)).collect()
+}
+
+/// The partitions of these topics that are new to the group, and have no stored state yet.
+fn new_partitions<'a>(
+    groups: &Groups,
+    cluster: &ClusterState,
+    id: &str,
+    topics: impl Iterator<Item = &'a TopicState>,
+) -> ProgressByLog {
+    let is_known = known_topics::known(groups, cluster, id);
+    let logs = topics.filter(|topic| is_known(topic)).flat_map(|topic| &topic.partitions).map(|partition| partition.log_id);
+    logs.filter(|log_id| !groups.progress(id).contains_key(log_id)).map(|log_id| (log_id, Progress::at(0))).collect()
+}
+
+/// A state without a start, which clients don't see.
+pub(super) fn hidden(stamp: u64) -> Progress {
+    Progress::at(-1).stamped(stamp, DELETED)
 }
 
 fn stamp_of(stored: &ProgressByLog, log_id: LogId) -> u64 {
@@ -131,7 +150,7 @@ fn stamp_of(stored: &ProgressByLog, log_id: LogId) -> u64 {
 }
 
 /// Whether the partition has a state that clients see.
-fn is_listed(stored: &ProgressByLog, log_id: LogId) -> bool {
+pub(super) fn is_listed(stored: &ProgressByLog, log_id: LogId) -> bool {
     stored.get(&log_id).is_some_and(|present| present.leader_epoch != DELETED)
 }
 
@@ -163,17 +182,19 @@ pub(super) fn write(turn: &mut Turn<'_>, id: &str, log_id: LogId, progress: Opti
 }
 
 /// The group's last subscriber of these topics has gone. As in Kafka, their partitions stay in the group until an administrator
-/// deletes the offsets, so those that nobody has fetched get a state without a start.
+/// deletes the offsets, so those that nobody has fetched get a state. It has a start only in a new partition.
 ///
 /// That state keeps the stamp, so it refuses no leader's first write. It only affects listings, so a full turn omits it.
 pub(super) fn keep_listed<'a>(turn: &mut Turn<'_>, id: &str, stored: &ProgressByLog, topics: impl Iterator<Item = &'a Text>) {
-    let cluster = turn.context.cluster;
-    let partitions = topics.filter_map(|name| cluster.topic(name)).flat_map(|topic| &topic.partitions);
+    let (cluster, names): (_, Vec<&str>) = (turn.context.cluster, topics.map(Text::as_str).collect());
+    known_topics::remember(turn, id, stored, names.iter().copied());
+    let partitions = names.into_iter().filter_map(|name| cluster.topic(name)).flat_map(|topic| &topic.partitions);
     for partition in partitions.filter(|partition| !is_listed(stored, partition.log_id)) {
         if turn.bytes() >= EXPIRY_BYTES_PER_TURN {
             return;
         }
-        write(turn, id, partition.log_id, Some(&Progress::at(-1).stamped(stamp_of(stored, partition.log_id), 0)));
+        let start = if stored.contains_key(&partition.log_id) { -1 } else { 0 };
+        write(turn, id, partition.log_id, Some(&Progress::at(start).stamped(stamp_of(stored, partition.log_id), 0)));
     }
 }
 

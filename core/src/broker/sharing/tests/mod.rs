@@ -2,7 +2,9 @@
 
 mod letters;
 mod limits;
+mod offsets;
 mod records;
+mod turns;
 
 use crate::api::SHARE_COUNTS;
 use crate::api::produce::tests::to;
@@ -137,6 +139,12 @@ impl Queue {
         let topics = vec![delete_records::request::Topics { name: "jobs".into(), partitions }];
         self.rig.ask(&delete_records::Request { topics, timeout_ms: 1_000 }, 2);
     }
+}
+
+fn alter(queue: &mut Queue, start_offset: i64) -> i16 {
+    use alter_share_group_offsets::request::{Partitions, Topics};
+    let topics = vec![Topics { topic_name: "jobs".into(), partitions: vec![Partitions { partition_index: 0, start_offset }] }];
+    queue.rig.ask(&alter_share_group_offsets::Request { group_id: "g".into(), topics }, 0).error_code
 }
 
 fn acquired(answer: &share_fetch::Response) -> Acquired {

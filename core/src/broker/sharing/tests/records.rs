@@ -86,12 +86,6 @@ fn a_full_partition_does_not_starve_the_others() {
     assert_eq!(firsts, [0, 0, 0, 2, 2, 2]);
 }
 
-fn alter(queue: &mut Queue, start_offset: i64) -> i16 {
-    use alter_share_group_offsets::request::{Partitions, Topics};
-    let topics = vec![Topics { topic_name: "jobs".into(), partitions: vec![Partitions { partition_index: 0, start_offset }] }];
-    queue.rig.ask(&alter_share_group_offsets::Request { group_id: "g".into(), topics }, 0).error_code
-}
-
 #[test]
 fn a_reset_wins_over_a_session_that_outlives_its_member() {
     let mut queue = Queue::new(&[]);
@@ -106,12 +100,6 @@ fn a_reset_wins_over_a_session_that_outlives_its_member() {
     alter(&mut queue, 2);
     queue.rig.advance(super::super::partitions::REVIEW_MS);
     assert_eq!(queue.fetch("a", 9), [(2, 3, 1)]);
-    alter(&mut queue, i64::MAX);
-    queue = queue.restart();
-    assert_eq!(
-        (queue.fetch("a", 9), queue.describe()),
-        (vec![], format!("start={} lag={} locked=0 dead=0", i64::MAX, 4 - i64::MAX))
-    );
 }
 
 #[test]
@@ -163,11 +151,13 @@ fn the_rest_of_a_partly_accepted_batch_comes_again_as_a_range_of_its_own() {
 
 #[test]
 fn an_empty_group_lists_a_partition_that_nobody_has_fetched() {
-    let mut queue = Queue::new(&[]);
+    let mut queue = Queue::new(&[("share.auto.offset.reset", "latest")]);
     queue.produce(2);
     queue.heartbeat(-1);
     queue = queue.restart();
     assert_eq!(queue.describe(), "start=-1 lag=-1 ");
+    queue.set("share.auto.offset.reset", "earliest");
+    assert_eq!(queue.describe(), "start=0 lag=2 locked=0 dead=0");
     queue.heartbeat(0);
     assert_eq!(queue.fetch("a", 9), [(0, 1, 1)]);
     queue.acknowledge("a", (0, 1), Accept);
@@ -176,59 +166,20 @@ fn an_empty_group_lists_a_partition_that_nobody_has_fetched() {
 }
 
 #[test]
-fn a_reset_to_an_offset_outside_the_log_is_described_as_in_kafka() {
-    let mut queue = Queue::new(&[]);
-    queue.produce(6);
-    queue.heartbeat(-1);
-    for (start, lag) in [(100, -94), (-5, 11), (i64::MIN, i64::MAX)] {
-        assert_eq!(alter(&mut queue, start), 0);
-        assert_eq!(queue.describe(), format!("start={start} lag={lag} locked=0 dead=0"));
-    }
-}
-
-#[test]
-fn kafkas_clients_see_the_start_offset_from_before_the_last_end_of_a_lock() {
-    let mut queue = Queue::new(&[]);
-    queue.produce(6);
-    queue.fetch("a", 4);
-    assert_eq!(queue.describe_groups(&["g"]), "start=-1 lag=-1 ");
-    assert_eq!(queue.describe(), "start=0 lag=6 locked=4 dead=0");
-    queue.acknowledge("a", (0, 1), Accept);
-    queue.fetch("a", 2);
-    assert_eq!(queue.describe_groups(&["g"]), "start=0 lag=4 ");
-    assert_eq!(queue.describe(), "start=2 lag=4 locked=4 dead=0");
-    queue.acknowledge("a", (2, 2), Accept);
-    assert_eq!(queue.describe_groups(&["g"]), "start=2 lag=3 ");
-    queue.rig.advance(1_500);
-    assert_eq!(queue.describe_groups(&["g"]), "start=3 lag=3 ");
-    queue.heartbeat(-1);
-    assert_eq!(alter(&mut queue, 1), 0);
-    assert_eq!(queue.describe_groups(&["g"]), "start=1 lag=5 ");
-    queue = queue.restart();
-    assert_eq!(queue.fetch("a", 2), [(1, 2, 1)]);
-    assert_eq!(queue.describe_groups(&["g"]), "start=1 lag=5 ");
-}
-
-#[test]
-fn an_unknown_group_or_acquire_mode_gets_kafkas_error() {
-    let mut queue = Queue::new(&[]);
-    let request = share_fetch::Request { share_acquire_mode: 2, ..queue.request("a", 1) };
-    assert_eq!(queue.ask(&request).error_code, -1);
-    let request = share_fetch::Request { group_id: Some("other".into()), ..queue.request("b", 1) };
-    let answer = queue.ask(&request);
-    assert_eq!((answer.error_code, answer.responses[0].partitions[0].error_code), (0, -1));
-}
-
-#[test]
-fn an_unknown_topic_fails_only_the_request_that_brings_it_into_the_session() {
+fn a_wrong_group_topic_or_acquire_mode_gets_an_error_that_names_it() {
     let mut queue = Queue::new(&[]);
     queue.produce(1);
-    for expected in [(-1, vec![]), (0, vec![(0, 0, 1)])] {
-        let mut request = queue.request("a", 1);
-        request.topics.push(Topics { topic_id: Uuid(77), partitions: vec![Partitions::default()] });
-        let answer = queue.ask(&request);
-        assert_eq!((answer.error_code, acquired(&answer)), expected);
-    }
-    queue.rig.ask(&delete_topics::Request { topic_names: vec!["jobs".into()], timeout_ms: 1_000, ..Default::default() }, 4);
-    assert_eq!(queue.acknowledge("a", (0, 0), Accept), ErrorCode::UnknownTopicId);
+    let request = share_fetch::Request { share_acquire_mode: 2, ..queue.request("a", 1) };
+    assert_eq!(queue.ask(&request).error_code, ErrorCode::InvalidRequest.code());
+    let request = share_fetch::Request { group_id: Some("other".into()), ..queue.request("b", 1) };
+    let answer = queue.ask(&request).responses.remove(0).partitions.remove(0);
+    assert_eq!(answer.error_code, ErrorCode::UnknownTopicOrPartition.code());
+    assert!(answer.error_message.is_some_and(|text| text.contains("subscribes")));
+    let mut request = queue.request("c", 1);
+    request.topics.push(Topics { topic_id: Uuid(77), partitions: vec![Partitions::default()] });
+    let answer = queue.ask(&request);
+    assert_eq!(
+        (answer.responses[0].partitions[0].error_code, acquired(&answer)),
+        (ErrorCode::UnknownTopicId.code(), vec![(0, 0, 1)])
+    );
 }

@@ -19,7 +19,7 @@ use crate::coordinator::group::consumer::partitions::{Partitions, by_topic};
 use crate::coordinator::group::consumer::refusal::Refusal;
 use crate::coordinator::group::consumer::subscriptions::Subscription;
 use crate::coordinator::group::timing::Timing;
-use crate::coordinator::group::{Answer, Client, Groups, Timer, Turn, progress};
+use crate::coordinator::group::{Answer, Client, Groups, Timer, Turn, known_topics, progress};
 use crate::coordinator::{Caller, Context, CoordinatorChange, CoordinatorRecord, Why};
 use crate::ids::{LogId, TopicPartition};
 use crate::protocol::Text;
@@ -107,6 +107,14 @@ fn stay(
         records.push(Records(group_id).assignment(id, Some(member.assignment())));
     }
     turn.write_all(records)?;
+    if has_other_topics {
+        known_topics::meet(
+            groups,
+            turn,
+            group_id,
+            member.subscription.topics.iter().filter_map(|name| context.cluster.topic(name)),
+        );
+    }
     if let Some(old) = known.filter(|_| has_other_topics) {
         progress::keep_listed(turn, group_id, groups.progress(group_id), group.abandoned_topics(old, Some(&member)));
     }

@@ -6,7 +6,6 @@
 //! | `assignor` | the target assignment |
 //! | `group`, `record` | the state that `__consumer_offsets` stores |
 //! | `describe` | ShareGroupDescribe |
-//! | `late_starts` | the start offsets as Kafka describes them |
 //!
 //! The group does not know which records its members have acquired or acknowledged.
 
@@ -14,7 +13,6 @@ mod assignor;
 mod describe;
 mod group;
 mod heartbeat;
-mod late_starts;
 mod record;
 #[cfg(test)]
 mod tests;
@@ -22,5 +20,4 @@ mod tests;
 pub use describe::describe;
 pub use group::ShareGroup;
 pub use heartbeat::{Live, heartbeat, refuse_heartbeat, session_over};
-pub use late_starts::LateStarts;
 pub use record::ShareRecord;

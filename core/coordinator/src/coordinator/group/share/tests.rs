@@ -3,6 +3,7 @@
 use super::assignor::{Candidate, assign};
 use super::record::{Records, ShareGroupMetadataValue};
 use crate::coordinator::group::consumer::partitions::Partitions;
+use crate::coordinator::group::known_topics::NAMES_MAX;
 use crate::coordinator::group::rig::Rig;
 use crate::coordinator::group::{Answer, Ask, Client, Groups, ProgressAction, ProgressByLog, ProgressQuestion, Question};
 use crate::coordinator::rig::World;
@@ -65,9 +66,27 @@ fn a_group_keeps_the_partitions_of_a_topic_that_its_last_subscriber_drops() {
     let epochs = ["a", "b"].map(|member| (member, send(rig, beat(member, 0)).member_epoch));
     let kept = epochs.map(|(member, epoch)| {
         send(rig, Request { subscribed_topic_names: Some(Vec::new()), ..beat(member, epoch) });
-        rig.groups().progress("g").len()
+        rig.groups().progress("g").values().filter(|state| state.leader_epoch == 0).count()
     });
     assert_eq!(kept, [0, 2]);
+}
+
+#[test]
+fn a_group_remembers_only_the_newest_names_of_its_topics() {
+    let rig = &mut rig();
+    let names = |names: Vec<Text>| Request { subscribed_topic_names: Some(names), ..beat("a", 0) };
+    let many = (1..NAMES_MAX).map(|number| format!("absent-{number}").into());
+    for topics in [vec!["old".into()], vec!["recent".into()], many.collect()] {
+        send(rig, names(topics));
+        send(rig, beat("a", -1));
+        rig.pass(10);
+    }
+    assert_eq!(rig.groups().progress("g").len(), NAMES_MAX);
+    let ids = ["old", "recent"].map(|name| rig.world.create_topic(name, 1));
+    let listed = progress(rig, ProgressAction::List).expect("the group exists");
+    let topics: Vec<_> =
+        listed.iter().map(|(log_id, state)| (rig.world.context().cluster.partition_of(*log_id), state.end)).collect();
+    assert_eq!(topics, [(Some((ids[1], 0)), 0)]);
 }
 
 fn progress(rig: &mut Rig, action: ProgressAction) -> Result<ProgressByLog, ErrorCode> {

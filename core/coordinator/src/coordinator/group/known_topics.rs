@@ -1,0 +1,71 @@
+//! Tells the new partitions of a share group's topics from those that existed when the group first met the topic.
+//!
+//! `share.auto.offset.reset` is for the old ones. A new partition begins at 0, or the group would lose the records that arrive
+//! before its first fetch there. The partitions of a recreated topic are new, too.
+//!
+//! Two kinds of hidden states record this. They have the form of deleted offsets, so every release reads and ignores them.
+//!
+//! - When a group first meets a topic, each partition gets one. So a partition of a known topic is new if it has no state at all.
+//! - A topic's name gets one when no subscription tells any more that the group knows it. Its key is a hash of the name, far
+//!   above every log id, and its stamp is the time. Unlike the states of partitions, it outlives the topic.
+
+use super::Turn;
+use super::groups::Groups;
+use super::progress::{ProgressByLog, hidden, is_listed, write};
+use crate::controller::{ClusterState, TopicState};
+use crate::ids::LogId;
+use crate::limits::CONSUMER_GROUP_BYTES_MAX;
+use crate::sorted::SortedSet;
+use twox_hash::XxHash3_64;
+
+/// Names that a group remembers. If it has forgotten the name of a recreated topic, `share.auto.offset.reset` decides.
+pub(super) const NAMES_MAX: usize = 1_000;
+/// The keys of names begin here.
+const FIRST_NAME: LogId = LogId(1 << 63);
+
+fn key_of(name: &str) -> LogId {
+    LogId(FIRST_NAME.0 | XxHash3_64::oneshot(name.as_bytes()))
+}
+
+/// Tells whether the group subscribes to a topic of this name, or has done so, or has offsets in this topic.
+pub(super) fn known(groups: &Groups, cluster: &ClusterState, id: &str) -> impl Fn(&TopicState) -> bool {
+    let (group, stored) = (groups.share(id), groups.progress(id));
+    let listed = stored.keys().filter(|log_id| is_listed(stored, **log_id));
+    let with_offsets: SortedSet<_> = listed.filter_map(|log_id| Some(cluster.partition_of(*log_id)?.0)).collect();
+    move |topic| {
+        group.is_some_and(|group| {
+            group.subscribes(&topic.name) || with_offsets.contains(&topic.id) || stored.contains_key(&key_of(&topic.name))
+        })
+    }
+}
+
+/// The group begins to use these topics. Marks the partitions of those that it does not know yet as old.
+///
+/// A full turn omits the rest, which then begin at 0: that loses no record.
+pub(super) fn meet<'a>(groups: &Groups, turn: &mut Turn<'_>, id: &str, topics: impl Iterator<Item = &'a TopicState>) {
+    let is_known = known(groups, turn.context.cluster, id);
+    let partitions = topics.filter(|topic| !is_known(topic)).flat_map(|topic| &topic.partitions);
+    for partition in partitions.filter(|partition| !groups.progress(id).contains_key(&partition.log_id)) {
+        if turn.bytes() >= CONSUMER_GROUP_BYTES_MAX {
+            return;
+        }
+        write(turn, id, partition.log_id, Some(&hidden(0)));
+    }
+}
+
+/// Stores that the group knows these names. Beyond [`NAMES_MAX`], it forgets the oldest ones.
+pub(super) fn remember<'a>(turn: &mut Turn<'_>, id: &str, stored: &ProgressByLog, names: impl Iterator<Item = &'a str>) {
+    let keys: SortedSet<LogId> = names.take(NAMES_MAX).map(key_of).collect();
+    let others = stored.range(FIRST_NAME..).filter(|(key, _)| !keys.contains(key));
+    let by_age: SortedSet<(u64, LogId)> = others.map(|(key, state)| (state.stamp, *key)).collect();
+    by_age.iter().rev().skip(NAMES_MAX - keys.len()).for_each(|(_, key)| write(turn, id, *key, None));
+    let state = hidden(turn.context.now.wall.0.cast_unsigned());
+    keys.into_iter().for_each(|key| write(turn, id, key, Some(&state)));
+}
+
+/// An administrator has deleted the group's offsets in this topic.
+pub(super) fn forget(turn: &mut Turn<'_>, id: &str, stored: &ProgressByLog, name: &str) {
+    if stored.contains_key(&key_of(name)) {
+        write(turn, id, key_of(name), None);
+    }
+}
