@@ -2,6 +2,10 @@
 //!
 //! The resetter never joins its group, so the group stays empty. It keeps its locks, so leaders still have their old state after
 //! a reset. A change without a confirmation may take effect at any later time, so the resetter then goes on with another group.
+//!
+//! It also checks that each partition of a queue gets its turn (`resetter/shift.rs`).
+
+mod shift;
 
 use crate::action::{Action, Outcome};
 use crate::agenda::{Agenda, LOOK_US, Purpose};
@@ -18,6 +22,7 @@ use bytes::Bytes;
 use ottla_core::protocol::messages::share_fetch;
 use ottla_core::sorted::SortedSet;
 use ottla_plan::OperationKind;
+use shift::Shift;
 
 const FETCH_VERSION: i16 = 2;
 const OPEN: i32 = 0;
@@ -32,6 +37,7 @@ enum Doing {
     Delete,
     Fetch { broker: usize },
     Close,
+    Shift,
 }
 
 /// The client `resetter`.
@@ -51,6 +57,7 @@ pub(crate) struct Resetter {
     history: Option<ResetHistory>,
     /// The broker and the group of each session that may have locks.
     sessions: SortedSet<(usize, String)>,
+    shift: Option<Shift>,
     doing: Doing,
 }
 
@@ -70,6 +77,7 @@ impl Resetter {
             generation: 0,
             history: None,
             sessions: SortedSet::new(),
+            shift: None,
             doing: Doing::Nothing,
         }
     }
@@ -93,8 +101,12 @@ impl Resetter {
         if matches!(doing, Doing::FindCoordinator) && self.coordinator.is_none() {
             return Ok(Action::Sleep { us: 3 * LOOK_US });
         }
+        if let Some(action) = self.go_on_with_shift(shared) {
+            return Ok(action);
+        }
         while let Some(operation) = self.agenda.due(shared.now).cloned() {
-            let has_use = self.history.is_some() || matches!(operation, OperationKind::ResetOffsets { .. });
+            let has_use =
+                self.history.is_some() || matches!(operation, OperationKind::ResetOffsets { .. } | OperationKind::Work { .. });
             if has_use && !self.agenda.is_overdue(shared.now) {
                 return Ok(self.perform(shared, &operation).unwrap_or_else(|| {
                     self.is_stale = true;
@@ -104,6 +116,25 @@ impl Resetter {
             self.agenda.begin();
         }
         Ok(self.agenda.sleep(shared, u64::MAX))
+    }
+
+    /// A partition with gaps may have no backlog before its end, and no fetch waits for the remote store. So those get no shift.
+    fn begin_shift(&mut self, shared: &Shared, us: u64) -> Option<Action> {
+        let (keys, group) = (self.leaders.find_all(shared, &self.topic)?, format!("{}.{}", self.group(), shared.now));
+        self.agenda.begin();
+        if !self.may_have_gaps && !shared.plan(keys[0]).is_tiered() {
+            self.shift = Shift::new(shared, &self.leaders, &keys, group, us, &mut self.agenda.dice);
+        }
+        self.go_on_with_shift(shared)
+    }
+
+    fn go_on_with_shift(&mut self, shared: &Shared) -> Option<Action> {
+        let shift = self.shift.as_mut()?;
+        let (broker, frame) = shift.request(shared);
+        if shift.has_session() {
+            self.sessions.insert((shift.broker, shift.group.clone()));
+        }
+        Some(self.ask(broker, frame, Doing::Shift))
     }
 
     /// A lock that expired during the final checks would change a log that they compare.
@@ -121,6 +152,9 @@ impl Resetter {
         if core::mem::take(&mut self.is_stale) && shared.is_created(&self.topic) {
             return Some(self.ask(any, wire::metadata(12, 1), Doing::Metadata));
         }
+        if let OperationKind::Work { us } = operation {
+            return self.begin_shift(shared, *us);
+        }
         let key = self.leaders.find(shared, &self.topic, 0)?;
         if let OperationKind::Acquire {} = operation {
             return self.fetch(shared, key);
@@ -131,7 +165,7 @@ impl Resetter {
         self.agenda.begin();
         let (frame, doing) = if let OperationKind::ResetOffsets { percent } = operation {
             let start = shared.history.known_end(key) * i64::try_from(*percent).expect("the plan is checked") / 100;
-            (shares::reset_offsets(&group, &self.topic, start), Doing::Reset { start })
+            (shares::reset_offsets(&group, &self.topic, [(0, start)]), Doing::Reset { start })
         } else {
             (shares::delete_offsets(&group, &self.topic), Doing::Delete)
         };
@@ -175,6 +209,11 @@ impl Resetter {
             Doing::Reset { .. } | Doing::Delete => self.failed(doing),
             Doing::Fetch { broker } => return self.fetched(shared, broker, frame),
             Doing::Close => {}
+            Doing::Shift => {
+                if !self.shift.as_mut().expect("it has asked").replied(shared, frame)? {
+                    self.failed(doing);
+                }
+            }
         }
         Ok(())
     }
@@ -207,6 +246,7 @@ impl Resetter {
                 self.is_stale = true;
                 self.history.iter_mut().for_each(|history| history.has_lost_fetch = true);
             }
+            Doing::Shift => (self.shift, self.is_stale) = (None, true),
             Doing::Nothing | Doing::Metadata | Doing::FindCoordinator | Doing::Close => {}
         }
     }

@@ -311,7 +311,7 @@ impl OperationKind {
             | Self::Finalize {} => &["admin"],
             Self::Copy { .. } => &["import"],
             Self::Count { .. } => &["tally"],
-            Self::Work { .. } => &["share"],
+            Self::Work { .. } => &["share", "resetter"],
             Self::ResetOffsets { .. } | Self::DeleteOffsets {} | Self::Acquire {} => &["resetter"],
             Self::Register { .. } | Self::DeleteVersion { .. } | Self::DeleteSubject { .. } | Self::Reread {} => &["registry"],
         }

@@ -19,7 +19,7 @@
 //! - ListOffsets and OffsetForLeaderEpoch answer correctly (I18, I20, I21): `told`.
 //! - Votes and leader epochs stay safe after the loss of a disk (I19, I22): `wiped`.
 //! - The replicas in an ISR have the records: `in_sync`.
-//! - Locks, delivery counts, dead letters and resets of share groups: `shares`, `share_log`, `share_resets`.
+//! - Locks, counts, dead letters, resets and progress of share groups: `shares`, `share_log`, `share_resets`, `share_turns`.
 //! - A full disk harms only writes to it: `room`.
 //! - Conditional appends, and the ids and states of schema registries: `schemas`.
 
@@ -55,6 +55,7 @@ pub(crate) mod schemas;
 pub(crate) mod sequences;
 mod share_log;
 pub(crate) mod share_resets;
+pub(crate) mod share_turns;
 pub(crate) mod shares;
 pub(crate) mod starts;
 pub(crate) mod tasks;

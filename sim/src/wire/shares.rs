@@ -33,10 +33,11 @@ pub(crate) struct Letter {
     pub(crate) value: Option<u64>,
 }
 
-/// Sets a group's start offset in partition 0.
-pub(crate) fn reset_offsets(group: &str, topic: &str, start_offset: i64) -> Bytes {
+/// Sets a group's start offset in each of these partitions.
+pub(crate) fn reset_offsets(group: &str, topic: &str, starts: impl IntoIterator<Item = (i32, i64)>) -> Bytes {
     use alter_share_group_offsets::request::{Partitions, Topics};
-    let topics = vec![Topics { topic_name: topic.into(), partitions: vec![Partitions { partition_index: 0, start_offset }] }];
+    let partitions = starts.into_iter().map(|(partition_index, start_offset)| Partitions { partition_index, start_offset });
+    let topics = vec![Topics { topic_name: topic.into(), partitions: partitions.collect() }];
     frame(&alter_share_group_offsets::Request { group_id: group.into(), topics }, 0, 1)
 }
 
