@@ -1,4 +1,4 @@
-//! Plans `GROUP BY`, `WINDOW` and `HAVING`.
+//! Plans `GROUP BY`, `WINDOW` and `HAVING`. Without `GROUP BY`, all rows are one group, whose key has no columns.
 
 use ottla_sql_language::ast::{self, Emit, Expression, Located, Query, SourceKind};
 use ottla_sql_language::functions::FunctionKind;
@@ -31,14 +31,17 @@ impl Builder<'_> {
 
         let mut columns = key.clone();
         columns.extend(written.iter().zip(&calls).map(|(text, call)| Column::new(text.to_string(), call.sql_type.clone())));
-        let mut detail = format!("{} GROUP BY {}", listed(&written), listed(&query.group_by));
+        let mut detail = listed(&written);
+        if !group_by.is_empty() {
+            detail += &format!(" GROUP BY {}", listed(&query.group_by));
+        }
         rows.meanings = query.group_by.iter().cloned().chain(written).map(Some).collect();
         if let Some(window) = &window {
             columns.extend(window_columns());
             rows.meanings.extend(WINDOW_BOUNDS.map(|name| Some(Expression::column(None, name, Position::default()))));
             detail += &window_text(window, emit);
         }
-        let keeps_key = rows.has_key(&query.group_by) && !self.names.is_join();
+        let keeps_key = !group_by.is_empty() && rows.has_key(&query.group_by) && !self.names.is_join();
         let aggregate = Aggregate { group_by, calls, window, emit_final: emit == Emit::Final, keeps_key };
         let step = self.append(rows, Operator::Aggregate(aggregate), detail);
         (step.kind, step.key, step.columns) = (SourceKind::Table, key, columns);

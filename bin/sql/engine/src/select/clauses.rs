@@ -15,14 +15,15 @@ use crate::source::Source;
 const FUNCTIONS_WITH_STRUCT_STATE: [&str; 4] = ["AVG", "CORRELATION", "STDDEV_SAMP", "STDDEV_SAMPLE"];
 
 pub fn check(query: &Query, sources: &[Arc<Source>], purpose: Purpose<'_>) -> Result<(), Error> {
-    let group_by = query.group_by.first().map(|key| key.position);
+    let group_by = grouping(query);
     let partition_by = query.partition_by.first().map(|key| key.position);
     let window = query.window.as_ref().map(|window| window.position);
-    let first_call = |kind| selected(query).find(|part| is_call(part, kind)).map(|call| call.position);
-    let table_function = first_call(FunctionKind::Table);
+    let table_function = first_call(query, FunctionKind::Table);
     let excess = query.group_by.get(COLUMNS_MAX).or(query.partition_by.get(COLUMNS_MAX)).map(|key| key.position);
     refuse(excess, &format!("The key has more than {COLUMNS_MAX} columns."), "Use fewer expressions.")?;
-    if group_by.is_some() {
+    if group_by.is_some() && query.group_by.is_empty() {
+        check_single_group(query, purpose, group_by)?;
+    } else if group_by.is_some() {
         refuse(
             partition_by,
             "A query can't have both GROUP BY and PARTITION BY.",
@@ -34,10 +35,12 @@ pub fn check(query: &Query, sources: &[Arc<Source>], purpose: Purpose<'_>) -> Re
             "Call it in a stream, and group that stream.",
         )?;
     } else {
-        refuse(window, "WINDOW needs GROUP BY.", "Add GROUP BY, or remove the window.")?;
-        refuse(query.having.as_ref().map(|having| having.position), "HAVING needs GROUP BY.", "Use WHERE to filter rows.")?;
-        let hint = "Add GROUP BY. A constant, as in GROUP BY 1, puts all rows in one group.";
-        refuse(first_call(FunctionKind::Aggregate), "An aggregate function needs GROUP BY.", hint)?;
+        refuse(window, "WINDOW needs an aggregate function.", "Select one, such as COUNT(*), or remove the window.")?;
+        refuse(
+            query.having.as_ref().map(|having| having.position),
+            "HAVING needs an aggregate function after SELECT.",
+            "Use WHERE to filter rows.",
+        )?;
     }
     if window.is_none() {
         let emit_final = query.emit.as_ref().filter(|emit| emit.node == Emit::Final).map(|emit| emit.position);
@@ -61,6 +64,26 @@ pub fn check(query: &Query, sources: &[Arc<Source>], purpose: Purpose<'_>) -> Re
     Ok(())
 }
 
+/// The place that makes a query an aggregate: `GROUP BY`, or else the first aggregate function after `SELECT`.
+pub fn grouping(query: &Query) -> Option<Position> {
+    query.group_by.first().map(|key| key.position).or_else(|| first_call(query, FunctionKind::Aggregate))
+}
+
+/// Checks an aggregate without `GROUP BY`. Its result has no key, so only a push query can give it.
+fn check_single_group(query: &Query, purpose: Purpose<'_>, call: Option<Position>) -> Result<(), Error> {
+    if purpose.is_persistent() {
+        let hint = "A table needs a key. For one row, select a constant and group by it: SELECT 1 AS k, COUNT(*) … GROUP BY 1.";
+        return refuse(call, "In a persistent query, an aggregate function needs GROUP BY.", hint);
+    }
+    if query.emit.is_none() {
+        return refuse(call, "A pull query can't call an aggregate function.", "Add EMIT CHANGES to make it a push query.");
+    }
+    let partition_by = query.partition_by.first().map(|key| key.position);
+    refuse(partition_by, "A query with an aggregate function can't have PARTITION BY.", "Write GROUP BY instead.")?;
+    let hint = "Call it in a stream, and aggregate that stream.";
+    refuse(first_call(query, FunctionKind::Table), "A query with an aggregate function can't call a table function.", hint)
+}
+
 fn check_persistent_source(query: &Query, source: &Source) -> Result<(), Error> {
     let name = &source.name;
     if source.kind == SourceKind::Table && source.window.is_some() {
@@ -82,6 +105,10 @@ fn check_persistent_source(query: &Query, source: &Source) -> Result<(), Error> 
 /// Refuses a clause, if the query has it.
 fn refuse(clause: Option<Position>, message: &str, hint: &str) -> Result<(), Error> {
     clause.map_or(Ok(()), |position| Err(Error::at(position, message).with_hint(hint)))
+}
+
+fn first_call(query: &Query, kind: FunctionKind) -> Option<Position> {
+    selected(query).find(|part| is_call(part, kind)).map(|call| call.position)
 }
 
 /// All parts of the expressions after `SELECT`.

@@ -78,7 +78,7 @@ pub fn plan(
     if let Some(filter) = &query.filter {
         builder.filter(&mut rows, filter)?;
     }
-    if query.group_by.is_empty() {
+    if clauses::grouping(&query).is_none() {
         builder.partition_by(&mut rows, &query.partition_by)?;
         builder.flat_map(&mut rows, &items)?;
     } else {
