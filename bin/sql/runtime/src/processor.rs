@@ -61,7 +61,24 @@ impl Processor {
     }
 
     /// Does a bounded piece of work.
+    ///
+    /// A result that the brokers or its format refuse fails the whole transaction. The query then tries again with smaller ones, so
+    /// that it fails only when it has committed all earlier records.
     pub(crate) fn step(&mut self, host: &mut Host<'_>, job: &mut Job, topics: &Topics) -> Result<(), Interruption> {
+        match self.work(host, job, topics) {
+            Err(Interruption::Fatal(why)) if job.records_max > 1 && self.transaction.outputs.counters.records_in > 0 => {
+                job.records_max = 1;
+                Err(Interruption::Retriable(why))
+            }
+            result => result,
+        }
+    }
+
+    fn is_full(&self, job: &Job) -> bool {
+        self.transaction.outputs.counters.records_in >= job.records_max
+    }
+
+    fn work(&mut self, host: &mut Host<'_>, job: &mut Job, topics: &Topics) -> Result<(), Interruption> {
         let quarter = host.store.buffer_bytes() / 4;
         self.transaction.outputs.incident_bytes_max = quarter.min(INCIDENTS_BYTES_MAX);
         self.inputs.fetch(host.exchange, &mut self.query, quarter, host.warnings)?;
@@ -71,7 +88,7 @@ impl Processor {
             if self.has_changes() {
                 let has_replayed = job.replay.processed != job.replay.committed;
                 let is_urgent = self.transaction.ending.is_some() || has_replayed || self.transaction.bytes() > 2 * quarter;
-                if is_urgent || host.exchange.has_reached(self.commit_time) {
+                if is_urgent || self.is_full(job) || host.exchange.has_reached(self.commit_time) {
                     self.begin_commit(host, job, topics)?;
                 }
             } else {
@@ -110,7 +127,7 @@ impl Processor {
                 host.exchange.wake_now();
                 break;
             }
-            if !self.process_letter(host, job, topics)? && !self.process_record(host, job, topics)? {
+            if self.is_full(job) || (!self.process_letter(host, job, topics)? && !self.process_record(host, job, topics)?) {
                 break;
             }
             host.exchange.wake_now();
@@ -221,6 +238,7 @@ impl Processor {
         };
         host.warnings.incidents.append(std::mem::take(&mut self.transaction.outputs.incidents), INCIDENTS_BYTES_MAX);
         if own.records_in > 0 {
+            job.records_max = job.records_max.saturating_mul(2);
             host.status.problem = None;
         }
         (self.is_committing, self.commit_time) = (false, host.exchange.now() + job.settings.commit_interval);

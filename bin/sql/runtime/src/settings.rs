@@ -69,6 +69,8 @@ pub(crate) struct Job {
     pub(crate) producer: Producer,
     pub(crate) replay: Replay,
     pub(crate) mutation: Mutation,
+    /// The most input records of a transaction. It is 1 after a failure that one record may have caused, and each commit doubles it.
+    pub(crate) records_max: u64,
 }
 
 impl Job {
@@ -77,7 +79,8 @@ impl Job {
         let transactional = Some(Transactional { id: settings.name.as_str().into(), timeout_ms: TRANSACTION_TIMEOUT_MS });
         let producer = Producer::new(ottla_client_core::Settings { transactional, ..Default::default() });
         let (producer, changelog) = (producer.with_buffer_bytes(UNSENT_BYTES_MAX), changelog::partition(&settings.name));
-        Job { plan, settings, registry, changelog, producer, replay: Replay::default(), mutation: Mutation::default() }
+        let (replay, mutation) = Default::default();
+        Job { plan, settings, registry, changelog, producer, replay, mutation, records_max: u64::MAX }
     }
 
     pub(crate) fn sink_topic(&self) -> Option<Text> {

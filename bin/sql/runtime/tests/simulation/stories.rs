@@ -281,6 +281,31 @@ fn a_refused_result_names_the_setting_that_lets_it_pass() {
 }
 
 #[test]
+fn the_records_before_a_refused_timestamp_are_committed_once() {
+    for good in [0, 1, 21] {
+        let mut cluster = cluster("CREATE STREAM results WITH (timestamp='id') AS SELECT * FROM orders;");
+        let rows = |count| vec!["a:1".to_owned(); count];
+        cluster.write(&format!("{}9000000000000 1 1", "1 ".repeat(good)));
+        cluster.start(empty());
+        cluster.expect_failure("raise the topic's message.timestamp.after.max.ms");
+        assert_eq!(cluster.read(SINK), rows(good));
+        cluster.configure(SINK, "message.timestamp.after.max.ms", &i64::MAX.to_string());
+        cluster.start(empty());
+        assert_eq!(cluster.read(SINK), [rows(good + 2), vec!["a:9000000000000".to_owned()]].concat());
+    }
+}
+
+#[test]
+fn the_records_before_a_sum_that_overflows_are_committed() {
+    let mut cluster =
+        cluster("CREATE TABLE results AS SELECT k, SUM(CAST(id AS DECIMAL(2, 0))) AS total FROM orders GROUP BY k;");
+    cluster.write("10 20 30 90 1");
+    cluster.start(empty());
+    assert!(matches!(cluster.end(0), End::Failed(_)));
+    assert_eq!(cluster.read(SINK), ["a:10", "a:30", "a:60"]);
+}
+
+#[test]
 fn an_added_partition_is_read_unless_the_query_has_state() {
     let [mut copy, mut sum] = [COPY, SUM].map(|statement| {
         let mut cluster = cluster(statement);
