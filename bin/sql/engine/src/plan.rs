@@ -29,7 +29,12 @@ pub struct Plan {
     pub(crate) stops_at_bad_timestamp: bool,
     /// For each column of a push or pull query, the part of the key or window that it repeats.
     pub(crate) key_fields: Vec<Option<SourceField>>,
+    pub(crate) mutation: Mutation,
 }
+
+/// A deliberate bug that the simulation must find. Without the feature `mutants`, no program can switch it on.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Mutation(#[cfg(feature = "mutants")] bool);
 
 /// A topic that a query reads.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -117,7 +122,7 @@ pub enum RekeyPurpose {
 /// Groups rows, and folds each group.
 #[derive(Clone, Debug)]
 pub struct Aggregate {
-    /// The new key.
+    /// The new key; empty if all rows are one group.
     pub group_by: Vec<Expr>,
     /// The aggregate functions.
     pub calls: Vec<AggregateCall>,
@@ -125,7 +130,7 @@ pub struct Aggregate {
     pub window: Option<Window>,
     /// A window gives one row, when it closes.
     pub emit_final: bool,
-    /// The input has this key already, so each row stays in its task.
+    /// The input has this key already, so a key stays in the task of its first row.
     pub keeps_key: bool,
 }
 
@@ -199,7 +204,16 @@ impl Plan {
             is_materialized: true,
             stops_at_bad_timestamp: false,
             key_fields: Vec::new(),
+            mutation: Mutation::default(),
         }
+    }
+
+    /// The same plan with a deliberate bug: a window that one record closes and expires gives no final row.
+    #[cfg(feature = "mutants")]
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_expiry_before_closing(&self) -> Self {
+        Self { mutation: Mutation(true), ..self.clone() }
     }
 
     /// The columns of the result. With a sink, these are its value columns.
@@ -259,6 +273,18 @@ impl fmt::Display for Plan {
             writeln!(f, " > [ SINK ] {} | Topic: {}", sink.name, sink.topic)?;
         }
         self.print(self.result(), usize::from(self.sink.is_some()), f)
+    }
+}
+
+impl Mutation {
+    #[cfg(feature = "mutants")]
+    pub(crate) fn expires_before_closing(self) -> bool {
+        self.0
+    }
+
+    #[cfg(not(feature = "mutants"))]
+    pub(crate) fn expires_before_closing(self) -> bool {
+        false
     }
 }
 

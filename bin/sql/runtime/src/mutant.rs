@@ -11,6 +11,8 @@ pub enum Mutant {
     RestoreBeforeFence,
     /// Stream times stay in memory.
     StreamTimeNotStored,
+    /// A window that one record closes and expires gives no final row.
+    ExpiryBeforeFinalRow,
 }
 
 /// The bug of a runner, if it has one.

@@ -99,6 +99,9 @@ impl<S: Store> Runner<S> {
     pub fn with_mutant(mut self, mutant: Option<crate::Mutant>) -> Runner<S> {
         if let Role::Active { job, .. } = &mut self.role {
             job.mutation.0 = mutant;
+            if job.mutation.is(crate::Mutant::ExpiryBeforeFinalRow) {
+                job.plan = Arc::new(job.plan.with_expiry_before_closing());
+            }
         }
         self
     }

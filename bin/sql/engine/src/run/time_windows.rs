@@ -1,12 +1,13 @@
 //! `GROUP BY` in tumbling and hopping windows.
 //!
 //! A window is `[start, start + size)`, and closes when `stream time ≥ start + size + grace`. Keys in the state begin with the start,
-//! so the windows that close or expire together are one range.
+//! so the windows that close or expire together are one range. One record can do both to a window: its final row goes out first.
 
 use std::mem::take;
 
 use super::backlog::{Action, Job};
 use super::group::{Group, Grouper};
+use super::homes::Homes;
 use super::row::{Bounds, Row, Side};
 use super::turn::{Processor, Turn};
 use crate::failure::Failure;
@@ -21,10 +22,10 @@ pub struct TimeWindows {
 }
 
 impl Processor for TimeWindows {
-    fn accept(&self, side: Side, row: Row, turn: &mut Turn<'_>) -> Result<(), Failure> {
+    fn accept(&self, _: Side, row: Row, turn: &mut Turn<'_>) -> Result<(), Failure> {
         let Self { grouper, window } = self;
         let Some(mut row) = grouper.assign(row, turn) else { return Ok(()) };
-        let (before, now) = turn.clock(grouper.operator, row.task)?.advance(side, row.timestamp);
+        let (before, now) = grouper.enter(&mut row, turn, |task, from, to, turn| self.pass_time(task, from, to, turn))?;
         let (task, first, first_open) = (row.task, window.first_start(row.timestamp), window.first_open(now.time()));
         turn.space.counters.late_rows += u64::from(first < first_open);
         row.window.start = first.max(first_open);
@@ -36,6 +37,9 @@ impl Processor for TimeWindows {
     }
 
     fn resume(&self, job: Job, turn: &mut Turn<'_>) -> Result<(), Failure> {
+        if Homes::owns(&job) {
+            return Homes::forget(job, turn);
+        }
         if job.action == Action::Expand { self.add(job.row, turn) } else { self.close(job, turn) }
     }
 }
@@ -71,12 +75,6 @@ impl TimeWindows {
             if !group.is_visible {
                 continue;
             }
-            // ksqlDB gives no final row for a window that the same record closes and expires.
-            if window.grace_ms > 0 && start < window.first_retained(turn.clock(grouper.operator, task)?.time()) {
-                turn.output
-                    .warning(&format!("The window from {start} expired before its final row. Give it a longer RETENTION."));
-                continue;
-            }
             turn.emit(
                 group.result(
                     &grouper.aggregate,
@@ -93,6 +91,9 @@ impl TimeWindows {
         let closed = window.first_open(before)..window.first_open(now);
         let expired =
             if grouper.is_materialized { window.first_retained(before)..window.first_retained(now) } else { closed.clone() };
+        if grouper.mutation.expires_before_closing() && grouper.is_materialized {
+            turn.defer(Job::over(grouper.operator, Action::Delete, self.prefix(task).span(expired.clone())));
+        }
         if grouper.aggregate.emit_final && !closed.is_empty() {
             turn.defer(Job::over(grouper.operator, Action::Close, self.prefix(task).span(closed)));
         }

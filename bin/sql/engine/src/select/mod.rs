@@ -20,7 +20,7 @@ use ottla_sql_language::ast::{Query, Relation, SourceKind};
 use crate::catalog::Catalog;
 use crate::command::{Properties, flag};
 use crate::limits::JOINS_MAX;
-use crate::plan::{Input, Plan};
+use crate::plan::{Input, Mutation, Plan};
 use crate::source::Source;
 use builder::Builder;
 use names::Names;
@@ -95,6 +95,7 @@ pub fn plan(
         is_materialized,
         stops_at_bad_timestamp: flag(properties, "ksql.timestamp.throw.on.invalid")?.unwrap_or(false),
         key_fields,
+        mutation: Mutation::default(),
     })
 }
 

@@ -9,7 +9,6 @@ use crate::command::Command;
 use crate::insert::Insert;
 use crate::plan::Plan;
 use crate::pull::Pull;
-use crate::source::WindowKind;
 
 /// A statement that has passed its checks.
 #[derive(Debug)]
@@ -83,13 +82,6 @@ impl Change {
     pub(super) fn start(&mut self, query: PersistentQuery) {
         self.require_rights_of(&query.plan);
         self.applied.message = format!("Created query with ID {}", query.id);
-        let final_window = query.plan.aggregate().and_then(|(_, it)| it.window.filter(|_| it.emit_final));
-        if final_window
-            .is_some_and(|it| it.kind != WindowKind::Session && it.grace_ms > 0 && it.retention_ms == it.size_ms + it.grace_ms)
-        {
-            self.applied.message +=
-                ". Without a longer RETENTION, a pause in the input can expire a window before its final row.";
-        }
         self.applied.started = Some(Arc::new(query));
     }
 

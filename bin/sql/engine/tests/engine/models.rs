@@ -11,12 +11,20 @@ fn events(seed: u64) -> Vec<(u64, u64)> {
         state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         (state >> 33) % end
     };
-    (0..150).map(|at| (below(5), (at * 3 + below(30)) * 100)).collect()
+    // Odd seeds have pauses that are far longer than a window.
+    let mut pauses = 0;
+    let event = |at: u64| {
+        if seed % 2 == 1 && below(4) == 0 {
+            pauses += below(1500);
+        }
+        (below(5), (pauses + at * 3 + below(30)) * 100)
+    };
+    (0..150).map(event).collect()
 }
 
 /// Sends the records, then moves the time of each task far ahead. Returns the sorted results without those of that step.
 fn results(statement: &str, records: impl Iterator<Item = String>) -> Vec<String> {
-    let ends = (0..20).map(|at| format!("rides end{at} end{at},0 @9000000"));
+    let ends = (0..20).map(|at| format!("rides/{} end{at} end{at},0 @900000000", at % 3));
     let mut lines = World::with_partitions(3, statement).send_all(records.chain(ends)).unwrap().lines;
     lines.retain(|line| !line.starts_with("end"));
     lines.sort();
@@ -27,14 +35,42 @@ fn results(statement: &str, records: impl Iterator<Item = String>) -> Vec<String
 fn final_sessions_are_the_runs_of_sorted_times() {
     let statement = "SELECT dock, WINDOWSTART, WINDOWEND, COUNT(*) FROM rides
                      WINDOW SESSION (1 SECOND, GRACE PERIOD 3 SECONDS) GROUP BY dock EMIT FINAL";
-    for mut events in (0..10).map(events) {
-        let actual = results(statement, events.iter().map(|(key, time)| format!("rides/{} b {key},1 @{time}", time % 3)));
+    for (mut events, column) in (0..10).flat_map(|seed| ["dock", "bike"].map(|column| (events(seed), column))) {
+        let records = events.iter().map(|(key, time)| format!("rides/{} {key} {key},1 @{time}", time % 3));
+        let actual = results(&statement.replace("dock", column), records);
         events.sort_unstable();
         let runs = events.chunk_by(|a, b| a.0 == b.0 && b.1 - a.1 <= 1000);
         let mut expected: Vec<_> =
             runs.map(|run| format!("{},{},{},{}", run[0].0, run[0].1, run[run.len() - 1].1, run.len())).collect();
         expected.sort();
         assert_eq!(actual, expected);
+    }
+}
+
+#[test]
+fn final_windows_count_each_record_of_a_key_from_any_partition() {
+    for (window, size, advance) in
+        [("TUMBLING (SIZE 1 SECOND", 1000, 1000), ("HOPPING (SIZE 5 SECONDS, ADVANCE BY 2 SECONDS", 5000, 2000)]
+    {
+        let statement = format!(
+            "CREATE TABLE o AS SELECT bike, COUNT(*) FROM rides WINDOW {window}, GRACE PERIOD 3 SECONDS) GROUP BY bike EMIT FINAL"
+        );
+        for events in (0..10).map(events) {
+            let mut groups = BTreeMap::new();
+            for &(key, time) in &events {
+                for start in (0..=time / advance).rev().map(|hop| hop * advance).take_while(|start| time < start + size) {
+                    let (count, newest) = groups.entry((key, start)).or_insert((0, 0));
+                    (*count, *newest) = (*count + 1, time.max(*newest));
+                }
+            }
+            let line = |((key, start), (count, newest))| format!("{key}[{start}..{}] {count} @{newest}", start + size);
+            let mut expected: Vec<_> = groups.into_iter().map(line).collect();
+            expected.sort();
+            assert_eq!(
+                results(&statement, events.iter().map(|(key, time)| format!("rides/{} {key} x,1 @{time}", time % 3))),
+                expected
+            );
+        }
     }
 }
 

@@ -40,13 +40,21 @@ fn each_partition_has_its_own_stream_time() {
 }
 
 #[test]
-fn a_retention_keeps_the_final_row_across_a_jump_of_time() {
-    World::new(&counting("TUMBLING (SIZE 1 SECOND, RETENTION 1 DAY, GRACE PERIOD 1 SECOND)", "EMIT FINAL"))
-        .check("rides a x,1 @100\n rides a x,1 @60000 => a[0..1000] 1 @100");
-    let mut world = World::new(&counting("TUMBLING (SIZE 1 SECOND, GRACE PERIOD 1 SECOND)", "EMIT FINAL"));
-    assert!(world.changes.last().unwrap().applied.message.contains("RETENTION"));
-    let results = world.check("rides a x,1 @100").send("rides a x,1 @60000");
-    assert!(results.lines.is_empty() && results.warnings[0].contains("RETENTION"));
+fn a_slow_sensor_gets_each_closed_window() {
+    let mut world = World::new(&counting("TUMBLING (SIZE 1 MINUTE, GRACE PERIOD 10 SECONDS)", "EMIT FINAL"));
+    let results = world.send_all((0..10).map(|minute| format!("rides a x,1 @{}", minute * 60_000 + 5000))).unwrap();
+    let closed = (0..8).map(|minute| minute * 60_000).map(|at| format!("a[{at}..{}] 1 @{}", at + 60_000, at + 5000));
+    assert_eq!((results.lines, results.warnings), (closed.collect(), Vec::new()));
+}
+
+#[test]
+fn a_jump_of_time_gives_the_final_row_and_the_retention_decides_only_about_pull_queries() {
+    for (retention, pulled) in [("RETENTION 1 DAY,", "1"), ("", "")] {
+        let mut world =
+            World::new(&counting(&format!("TUMBLING (SIZE 1 SECOND, {retention} GRACE PERIOD 1 SECOND)"), "EMIT FINAL"));
+        world.check("rides a x,1 @100\n rides a x,1 @60000 => a[0..1000] 1 @100");
+        assert_eq!(world.pull("SELECT n FROM o"), pulled);
+    }
 }
 
 #[test]
@@ -99,12 +107,65 @@ fn a_record_without_a_value_does_not_hold_up_its_partition() {
 }
 
 #[test]
-fn grouping_by_a_copy_of_the_key_unites_its_partitions() {
-    let statement = counting("TUMBLING (SIZE 1 SECOND)", "");
-    for (key, count) in [("bike", 1), ("AS_VALUE(bike)", 2)] {
-        World::with_partitions(2, &statement.replace("bike", key))
-            .check(&format!("rides/0 a x,1 @1 => a[0..1000] 1 @1\n rides/1 a x,1 @2 => a[0..1000] {count} @2"));
+fn a_key_in_two_partitions_has_one_row_for_a_window() {
+    for key in ["bike", "AS_VALUE(bike)"] {
+        let mut world = World::with_partitions(2, &counting("TUMBLING (SIZE 1 SECOND)", "").replace("bike", key));
+        world.check("rides/0 a x,1 @1 => a[0..1000] 1 @1\n rides/1 a x,1 @2 => a[0..1000] 2 @2");
+        assert_eq!(world.pull("SELECT n FROM o"), "2");
     }
+    World::with_partitions(2, &counting("SESSION (1 SECOND)", "EMIT FINAL"))
+        .check("rides/1 a x,1 @1\n rides/0 a x,1 @900\n rides/0 a x,1 @5000 => a[1..900] 2 @900");
+}
+
+#[test]
+fn a_row_that_moves_to_its_key_also_closes_the_windows_of_its_partition() {
+    World::with_partitions(2, &counting("TUMBLING (SIZE 1 SECOND)", "EMIT FINAL"))
+        .check("rides/0 a x,1 @1\n rides/1 b x,1 @2\n rides/1 a x,1 @1000 => b[0..1000] 1 @2; a[0..1000] 1 @1");
+}
+
+#[test]
+fn a_slow_partition_does_not_give_a_final_row_again() {
+    let mut world = World::with_partitions(2, &counting("TUMBLING (SIZE 1 SECOND)", "EMIT FINAL"));
+    world.check("rides/0 a x,1 @1\n rides/0 b x,1 @900000000 => a[0..1000] 1 @1");
+    assert_eq!(world.send("rides/1 a x,1 @2").counters.late_rows, 1);
+    world.check("rides/1 c x,1 @900000000\n rides/1 a x,1 @3\n rides/1 c x,1 @900000001");
+}
+
+#[test]
+fn the_state_forgets_a_key_that_all_partitions_have_passed() {
+    for window in ["TUMBLING (SIZE 1 SECOND)", "SESSION (1 SECOND)"] {
+        let mut world = World::with_partitions(2, &counting(window, "EMIT FINAL"));
+        world.send_all((0..10_000).map(|at| format!("rides/{} b{at} x,1 @{at}", at % 2))).unwrap();
+        world.send_all(["rides/0 y x,1 @900000000", "rides/1 z x,1 @900000000"]).unwrap();
+        assert!(world.state.len() <= 8, "{window} keeps {} entries", world.state.len());
+    }
+}
+
+#[test]
+fn an_aggregate_without_group_by_has_one_group_for_all_partitions() {
+    let check = |statement: &str, story: &str| {
+        World::with_partitions(2, statement).check(story);
+    };
+    check(
+        "SELECT COUNT(*), SUM(km) + 1 FROM rides WHERE km > 0 EMIT CHANGES",
+        "rides/0 a x,5 @1 => 1,6\n rides/1 - x,2 @2 => 2,8\n rides/1 b x,0 @3",
+    );
+    check(
+        "SELECT SUM(gears) FROM bikes HAVING COUNT(*) > 1 EMIT CHANGES",
+        "bikes/0 a x,5 @1\n bikes/1 b x,2 @2 => 7\n bikes/0 a x,1 @3 => 3\n bikes/1 b - @4 => deleted null",
+    );
+    check(
+        "SELECT WINDOWSTART, COUNT(*) FROM rides WINDOW TUMBLING (SIZE 1 SECOND) EMIT FINAL",
+        "rides/0 a x,1 @1\n rides/1 b x,1 @2\n rides/1 c x,1 @1000 => 0,2",
+    );
+    check(
+        "SELECT WINDOWEND, COUNT(*) FROM rides WINDOW SESSION (1 SECOND) EMIT CHANGES",
+        "rides/0 a x,1 @1 => 1,1\n rides/1 b x,1 @2 => deleted 1,null; 2,2",
+    );
+    check(
+        "SELECT MAX(gears) FROM rides r JOIN bikes b ON r.bike = b.bike EMIT CHANGES",
+        "bikes/0 a x,5 @1\n rides/0 a x,1 @2 => 5",
+    );
 }
 
 #[test]

@@ -36,9 +36,20 @@ struct Run {
 
 impl Run {
     fn new(world: World, seed: u64, mutant: Option<Mutant>) -> Run {
-        use Workload::{RegroupedCount, StreamJoin, TableJoin, WindowedCount};
+        use Workload::{FinalHopping, FinalSessions, FinalTumbling, RegroupedCount, StreamJoin, TableJoin, WindowedCount};
         let mut random = Random::stream(seed, 0);
-        let workload = [WindowedCount, TableJoin, WindowedCount, StreamJoin, RegroupedCount][usize::try_from(seed % 5).unwrap()];
+        let workloads = [
+            WindowedCount,
+            TableJoin,
+            WindowedCount,
+            StreamJoin,
+            RegroupedCount,
+            FinalTumbling,
+            FinalHopping,
+            FinalSessions,
+            TableJoin,
+        ];
+        let workload = workloads[usize::try_from(seed % 9).unwrap()];
         let mut cluster = Cluster::new(world, seed, workload.statement());
         (cluster.mutant, cluster.has_old_protocol) = (mutant, seed % 4 == 3);
         cluster.settings.commit_interval = Duration::from_millis(pick(&mut random, &[0, 20, 100]));
@@ -233,8 +244,8 @@ fn each_input_counts_once_under_madsim() {
 
 #[test]
 fn each_deliberate_bug_gives_wrong_records() {
-    use Mutant::{OffsetsOutsideTransaction, RestoreBeforeFence, StoreBeforeCommit, StreamTimeNotStored};
-    for mutant in [StoreBeforeCommit, OffsetsOutsideTransaction, RestoreBeforeFence, StreamTimeNotStored] {
+    use Mutant::{ExpiryBeforeFinalRow, OffsetsOutsideTransaction, RestoreBeforeFence, StoreBeforeCommit, StreamTimeNotStored};
+    for mutant in [StoreBeforeCommit, OffsetsOutsideTransaction, RestoreBeforeFence, StreamTimeNotStored, ExpiryBeforeFinalRow] {
         let wrong = |seed| Some((seed, simulate(World::Heap, seed, Some(mutant)).err().filter(|why| why.starts_with("topic "))?));
         let (seed, why) = (0..100).find_map(wrong).unwrap_or_else(|| panic!("{mutant:?} survives"));
         println!("{mutant:?} dies in seed {seed}: {why}");

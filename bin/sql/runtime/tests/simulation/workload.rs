@@ -42,6 +42,18 @@ pub enum Workload {
     RegroupedCount,
     TableJoin,
     StreamJoin,
+    /// These three have `EMIT FINAL`, and their input has pauses.
+    FinalTumbling,
+    FinalHopping,
+    FinalSessions,
+}
+
+/// The rows of a key in one window.
+struct Window {
+    key: char,
+    start: i64,
+    end: i64,
+    ids: Vec<i64>,
 }
 
 impl Workload {
@@ -60,6 +72,19 @@ impl Workload {
                 "CREATE STREAM results AS SELECT o.k, o.id, p.id FROM orders o
                  JOIN offers p WITHIN 1 SECOND GRACE PERIOD 1 HOUR ON o.k = p.k;"
             }
+            Workload::FinalTumbling => {
+                "CREATE TABLE results AS SELECT k, WINDOWSTART AS a, WINDOWEND AS b, COUNT(*) AS n, SUM(id) AS total FROM orders
+                 WINDOW TUMBLING (SIZE 1 SECOND, GRACE PERIOD 1 SECOND) GROUP BY k EMIT FINAL;"
+            }
+            Workload::FinalHopping => {
+                "CREATE TABLE results AS SELECT k, WINDOWSTART AS a, WINDOWEND AS b, COUNT(*) AS n, SUM(id) AS total FROM orders
+                 WINDOW HOPPING (SIZE 1 SECOND, ADVANCE BY 400 MILLISECONDS, RETENTION 5 SECONDS, GRACE PERIOD 1 SECOND)
+                 GROUP BY k EMIT FINAL;"
+            }
+            Workload::FinalSessions => {
+                "CREATE TABLE results AS SELECT k, WINDOWSTART AS a, WINDOWEND AS b, COUNT(*) AS n, SUM(id) AS total FROM orders
+                 WINDOW SESSION (1 SECOND, GRACE PERIOD 1 SECOND) GROUP BY k EMIT FINAL;"
+            }
         }
     }
 
@@ -68,7 +93,12 @@ impl Workload {
         self == Workload::TableJoin
     }
 
+    fn is_final(self) -> bool {
+        matches!(self, Workload::FinalTumbling | Workload::FinalHopping | Workload::FinalSessions)
+    }
+
     pub fn draw(self, random: &mut Random, chunks: usize) -> Vec<Chunk> {
+        let mut pauses = 0;
         let (mut id, is_join) = (0, matches!(self, Workload::TableJoin | Workload::StreamJoin));
         let chunk = |_| {
             let key = char::from(b'a' + u8::try_from(random.below(5)).unwrap());
@@ -76,9 +106,12 @@ impl Workload {
             let is_aborted = !self.needs_order() && random.below(8) == 0;
             let events = (0..=random.below(5)).map(|_| {
                 id += 1;
+                if self.is_final() && random.below(4) == 0 {
+                    pauses += 100 * random.below(60).cast_signed();
+                }
                 let delay = if self.needs_order() || random.below(3) > 0 { 0 } else { random.below(5000).cast_signed() };
                 let value = if random.below(10) == 0 { format!("bad{id}") } else { id.to_string() };
-                Event { key, time: 10_000 + 100 * id - delay, value }
+                Event { key, time: 10_000 + 100 * id + pauses - delay, value }
             });
             Chunk { at: partition(topic, key), events: events.collect(), is_aborted }
         };
@@ -89,6 +122,10 @@ impl Workload {
     pub fn results(self, chunks: &[Chunk]) -> Vec<String> {
         let rows: Vec<_> =
             committed(chunks).filter_map(|(at, event)| Some((at, event, event.value.parse::<i64>().ok()?))).collect();
+        if self.is_final() {
+            let of = |number| rows.iter().filter(move |(at, ..)| at.partition == number).map(|&(_, event, id)| (event, id));
+            return (0..PARTITIONS).flat_map(|number| self.final_rows(of(number))).collect();
+        }
         let (mut results, mut stream_times, mut groups) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
         for &(at, &Event { key, time, .. }, id) in rows.iter().filter(|(at, ..)| at.topic == ORDERS) {
             let mut prices = rows.iter().filter(|(at, price, _)| at.topic == PRICES && price.key == key);
@@ -108,6 +145,39 @@ impl Workload {
                 Workload::StreamJoin => {
                     results.extend(prices.filter(|(_, price, _)| (price.time - time).abs() <= WINDOW_MS).map(pair));
                 }
+                Workload::FinalTumbling | Workload::FinalHopping | Workload::FinalSessions => unreachable!("see above"),
+            }
+        }
+        results
+    }
+
+    /// The closed windows of one partition. The size, the gap and the grace period are all [`WINDOW_MS`].
+    fn final_rows<'a>(self, rows: impl Iterator<Item = (&'a Event, i64)>) -> Vec<String> {
+        let (mut open, mut results, mut now) = (Vec::<Window>::new(), Vec::new(), 0);
+        let is_session = self == Workload::FinalSessions;
+        for (&Event { key, time, .. }, id) in rows {
+            now = time.max(now);
+            let is_closed = |it: &Window| if is_session { now > it.end + 2 * WINDOW_MS } else { now >= it.end + WINDOW_MS };
+            let bounds = if is_session {
+                vec![(time, time)]
+            } else {
+                let advance = if self == Workload::FinalHopping { 400 } else { WINDOW_MS };
+                (time - WINDOW_MS + 1..=time).filter(|start| start % advance == 0).map(|at| (at, at + WINDOW_MS)).collect()
+            };
+            for (start, end) in bounds {
+                let is_near = |old: &Window| (old.start - WINDOW_MS..=old.end + WINDOW_MS).contains(&time);
+                let joins = |old: &mut Window| old.key == key && if is_session { is_near(old) } else { old.start == start };
+                let mut new = Window { key, start, end, ids: vec![id] };
+                for old in open.extract_if(.., joins) {
+                    (new.start, new.end) = (new.start.min(old.start), new.end.max(old.end));
+                    new.ids.extend(old.ids);
+                }
+                if !is_closed(&new) {
+                    open.push(new);
+                }
+            }
+            for Window { key, start, end, ids } in open.extract_if(.., |window| is_closed(window)) {
+                results.push(format!("{key}:{start},{end},{},{}", ids.len(), ids.iter().sum::<i64>()));
             }
         }
         results
