@@ -4,6 +4,7 @@
 
 use std::fmt;
 use std::sync::Arc;
+use std::time::Duration;
 
 use ottla_sql_language::ast::{JoinKind, SourceKind};
 use ottla_sql_language::{Aggregate as AggregateCall, Column, Expr, ExprKind, TableFunction};
@@ -29,6 +30,7 @@ pub struct Plan {
     pub(crate) stops_at_bad_timestamp: bool,
     /// For each column of a push or pull query, the part of the key or window that it repeats.
     pub(crate) key_fields: Vec<Option<SourceField>>,
+    pub(crate) cache: Option<(usize, Duration)>,
     pub(crate) mutation: Mutation,
 }
 
@@ -204,6 +206,7 @@ impl Plan {
             is_materialized: true,
             stops_at_bad_timestamp: false,
             key_fields: Vec::new(),
+            cache: None,
             mutation: Mutation::default(),
         }
     }
@@ -229,6 +232,12 @@ impl Plan {
     /// The indexes of those columns of a push or pull query that are parts of the key or its window.
     pub fn key_columns(&self) -> Vec<usize> {
         self.key_fields.iter().enumerate().filter_map(|(at, field)| field.map(|_| at)).collect()
+    }
+
+    /// The bytes of updates that a push query over a table may hold back, and for how long.
+    #[doc(hidden)]
+    pub fn cache(&self) -> Option<(usize, Duration)> {
+        self.cache
     }
 
     /// The streams and tables that the query reads, from left to right.

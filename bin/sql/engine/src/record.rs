@@ -71,6 +71,12 @@ pub trait Output {
     /// Takes a result of a push query.
     fn row(&mut self, _row: ResultRow) {}
 
+    /// Takes a result of a push query that has a cache. The row replaces the last one with the same `key`.
+    #[doc(hidden)]
+    fn update(&mut self, _key: &[u8], row: ResultRow) {
+        self.row(row);
+    }
+
     /// Takes a line for the log, such as the reason why an expression failed. Each record can cause one.
     fn warning(&mut self, _message: &str) {}
 

@@ -34,6 +34,7 @@ mod push_query;
 mod queue;
 mod replay;
 mod restore;
+mod row_cache;
 mod runner;
 mod settings;
 mod sort_key;

@@ -6,6 +6,7 @@ use crate::interruption::Interruption;
 use crate::limits::PUSH_STATE_BYTES_MAX;
 use crate::origin::Origin;
 use crate::pending::ENTRY_BYTES;
+use crate::row_cache::{Cached, RowCache};
 use crate::status::Warnings;
 use crate::topics::Topics;
 use ottla_client_core::Exchange;
@@ -29,6 +30,7 @@ pub struct PushQuery {
     inputs: Inputs,
     state: MemoryState,
     query: Option<Query>,
+    cache: Option<RowCache>,
 }
 
 impl PushQuery {
@@ -36,14 +38,26 @@ impl PushQuery {
     pub fn new(plan: Arc<Plan>, from_start: bool, seed: u64, registry: Arc<dyn Registry>) -> PushQuery {
         let (topics, inputs) = (Topics::new(plan.inputs.iter().map(|input| input.topic.as_str().into())), Inputs::new(&plan));
         let from_start = from_start || plan.is_bounded;
-        PushQuery { plan, from_start, seed, registry, topics, inputs, state: MemoryState::default(), query: None }
+        let cache = RowCache::of(&plan);
+        let plan = if cache.is_some() { without_limit(plan) } else { plan };
+        PushQuery { plan, from_start, seed, registry, topics, inputs, state: MemoryState::default(), query: None, cache }
     }
 
     /// Does a bounded piece of work. Ready at the `LIMIT`, or at the end of a bounded plan's input.
     pub fn poll(&mut self, exchange: &mut Exchange, now_ms: i64, output: &mut dyn Output) -> Poll<Result<(), String>> {
         // Without a timer, a host may block in a single request, and could not close the query meanwhile.
         exchange.has_reached(exchange.now() + Duration::from_secs(1));
-        self.poll_rows(exchange, now_ms, output).map_err(|interruption| match interruption {
+        let polled = self.poll_rows(exchange, now_ms, output);
+        if let Some(cache) = &mut self.cache {
+            match polled {
+                Poll::Ready(_) => cache.release(output),
+                Poll::Pending => cache.poll(exchange, self.query.is_some() && self.inputs.is_at_end(), output),
+            }
+            if cache.is_complete() {
+                return Poll::Ready(Ok(()));
+            }
+        }
+        polled.map_err(|interruption| match interruption {
             Interruption::Retriable(why) | Interruption::Fatal(why) => why,
             Interruption::Fenced | Interruption::Stopped => "the brokers have refused the query".to_owned(),
         })
@@ -56,7 +70,7 @@ impl PushQuery {
 
     /// Whether the query has given as many rows as its `LIMIT` says.
     pub fn is_limit_reached(&self) -> bool {
-        self.query.as_ref().is_some_and(Query::is_complete)
+        self.query.as_ref().is_some_and(Query::is_complete) || self.cache.as_ref().is_some_and(RowCache::is_complete)
     }
 
     fn poll_rows(&mut self, exchange: &mut Exchange, now_ms: i64, output: &mut dyn Output) -> Poll<Result<(), Interruption>> {
@@ -76,10 +90,14 @@ impl PushQuery {
             if query.is_complete() || (self.plan.is_bounded && !query.is_busy() && self.inputs.is_at_end()) {
                 return Poll::Ready(Ok(()));
             }
-            if !advance(query, &mut self.inputs, &self.topics, &mut Context { state: &mut self.state, output, now_ms })? {
+            let cached = &mut Cached { cache: self.cache.as_mut(), client: output };
+            if !advance(query, &mut self.inputs, &self.topics, &mut Context { state: &mut self.state, output: cached, now_ms })? {
                 break;
             }
-            check_size(&self.state)?;
+            let room = check_size(&self.state)?;
+            if let Some(cache) = &mut self.cache {
+                cache.fit(room, output);
+            }
             exchange.wake_now();
             if query.is_busy() {
                 break;
@@ -106,9 +124,15 @@ fn advance(query: &mut Query, inputs: &mut Inputs, topics: &Topics, context: &mu
     })
 }
 
-fn check_size(state: &MemoryState) -> Result<(), Interruption> {
-    if state.bytes() + state.len() * ENTRY_BYTES <= PUSH_STATE_BYTES_MAX {
-        return Ok(());
+fn without_limit(mut plan: Arc<Plan>) -> Arc<Plan> {
+    Arc::make_mut(&mut plan).limit = None;
+    plan
+}
+
+/// Returns the bytes that the state leaves for the cache.
+fn check_size(state: &MemoryState) -> Result<usize, Interruption> {
+    if let Some(room) = PUSH_STATE_BYTES_MAX.checked_sub(state.bytes() + state.len() * ENTRY_BYTES) {
+        return Ok(room);
     }
     Err(Interruption::Fatal(format!(
         "the state of this push query has more than {} MiB; use CREATE ... AS SELECT, which keeps its state on disk",
@@ -125,7 +149,7 @@ mod tests {
     fn too_much_state_ends_a_push_query_with_a_hint() {
         let mut state = MemoryState::default();
         state.put(b"a", &vec![0; PUSH_STATE_BYTES_MAX - 1000]).unwrap();
-        assert_eq!(check_size(&state), Ok(()));
+        assert_eq!(check_size(&state), Ok(999 - ENTRY_BYTES));
         state.put(b"b", &[0; 1000]).unwrap();
         assert!(matches!(check_size(&state), Err(Interruption::Fatal(why)) if why.contains("AS SELECT")));
     }

@@ -16,6 +16,7 @@ use crate::failure::Failure;
 use crate::incident::{Kind, names};
 use crate::plan::Plan;
 use crate::record::ResultRow;
+use crate::state::key::Key;
 
 pub struct Sink {
     plan: Arc<Plan>,
@@ -91,6 +92,11 @@ impl Sink {
         }
         self.rows_left = self.rows_left.map(|rows| rows - 1);
         turn.work += row.values.iter().map(Value::size_bytes).sum::<usize>() / 1024;
-        turn.output.row(ResultRow { values: row.values, is_tombstone: row.is_null });
+        let key = self.plan.cache.map(|_| row.state_key(Key(Vec::new()), self.plan.result().window));
+        let row = ResultRow { values: row.values, is_tombstone: row.is_null };
+        match key {
+            Some(key) => turn.output.update(&key, row),
+            None => turn.output.row(row),
+        }
     }
 }

@@ -13,6 +13,7 @@ mod scope;
 
 use std::iter::once;
 use std::sync::Arc;
+use std::time::Duration;
 
 use ottla_sql_language::Error;
 use ottla_sql_language::ast::{Query, Relation, SourceKind};
@@ -25,6 +26,9 @@ use crate::source::Source;
 use builder::Builder;
 use names::Names;
 use scope::Environment;
+
+/// As for a persistent query.
+const COMMIT_INTERVAL_MS_DEFAULT: u32 = 100;
 
 /// The statement around a `SELECT`.
 #[derive(Clone, Copy)]
@@ -85,7 +89,8 @@ pub fn plan(
         builder.aggregate(&mut rows, &query, &items)?;
     }
     let key_fields = builder.project(&mut rows, &items, purpose)?;
-    let is_materialized = purpose.is_persistent() && builder.steps[rows.step].kind == SourceKind::Table;
+    let is_table = builder.steps[rows.step].kind == SourceKind::Table;
+    let is_materialized = purpose.is_persistent() && is_table;
     Ok(Plan {
         steps: builder.steps,
         inputs,
@@ -95,8 +100,15 @@ pub fn plan(
         is_materialized,
         stops_at_bad_timestamp: flag(properties, "ksql.timestamp.throw.on.invalid")?.unwrap_or(false),
         key_fields,
+        cache: cache(properties).filter(|_| is_table && !is_materialized && !is_bounded),
         mutation: Mutation::default(),
     })
+}
+
+fn cache(properties: &Properties) -> Option<(usize, Duration)> {
+    let bytes = properties.get("cache.max.bytes.buffering")?.parse().ok().filter(|bytes| *bytes > 0)?;
+    let interval_ms = properties.get("commit.interval.ms").and_then(|text| text.parse::<u32>().ok());
+    Some((bytes, Duration::from_millis(interval_ms.unwrap_or(COMMIT_INTERVAL_MS_DEFAULT).into())))
 }
 
 fn inputs(sources: &[Arc<Source>], from_start: impl Fn(&Source) -> bool) -> Vec<Input> {

@@ -9,6 +9,7 @@
     reason = "the host of a simulation reads its settings, and prints"
 )]
 
+mod cache;
 mod cluster;
 #[path = "../../../../../sim/tests/client_library/host.rs"]
 #[expect(dead_code, reason = "here, the servers go on while a client waits")]

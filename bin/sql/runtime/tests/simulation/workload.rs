@@ -200,9 +200,13 @@ pub fn partition(topic: &str, key: char) -> TopicPartition {
 
 /// The plan of a persistent query or of a push query.
 pub fn plan(statement: &str) -> Arc<Plan> {
+    plan_with(statement, &Properties::new())
+}
+
+pub fn plan_with(statement: &str, properties: &Properties) -> Arc<Plan> {
     let mut catalog = Catalog::default();
     for statement in ottla_sql_language::parse(&format!("{SOURCES} {statement}")).unwrap() {
-        let planned = catalog.plan(&statement, &Properties::new(), &mut AllTopicsExist).unwrap();
+        let planned = catalog.plan(&statement, properties, &mut AllTopicsExist).unwrap();
         if let Planned::Push(plan) = planned {
             return plan;
         } else if let Planned::Change(change) = planned {
