@@ -28,7 +28,7 @@ const Sources = ({ rows }) => html`<${Table} label="Streams and tables" rows=${r
 
 const Queries = ({ rows }) => html`<${Table} label="Queries" rows=${rows} empty=${html`<${Empty} title="No queries" />`} columns=${[
   { label: 'Query', class: 'name', cell: (row) => linkTo('sql', 'queries', row.id) },
-  { label: 'State', cell: State },
+  { label: 'State', cell: (row) => [State(row), row.pauseReason && ` ${row.pauseReason}`] },
   { label: 'Type', cell: (row) => row.queryType },
   { label: 'Engine', cell: (row) => row.engine },
   { label: 'Lag in records', num: true, cell: (row) => count(row.lag) },
@@ -39,10 +39,10 @@ const Step = ({ nodes, node }) => html`<li>
   ${node.inputs.length > 0 && html`<ul>${node.inputs.map((id) => html`<${Step} nodes=${nodes} node=${nodes.find((input) => input.id === id)} />`)}</ul>`}
   <p class="note"><strong>${node.kind}</strong> <code>${node.label}</code></p></li>`;
 
-const Query = ({ statementText, fields, queryErrors, metrics, engine, executionPlan, graph, sinks }) => html`
+const Query = ({ statementText, fields, queryErrors, metrics, engine, executionPlan, graph, sinks, author }) => html`
   ${queryErrors?.map((error) => html`<${Problem} error=${error.errorMessage} />`)}
-  ${metrics && html`<${Facts} items=${[['Engine', engine], ['Lag in records', count(metrics.lag)], ['Records in', count(metrics.recordsIn)],
-    ['Records out', count(metrics.recordsOut)], ['Bad records', count(metrics.badRecords)]]} />`}
+  ${metrics && html`<${Facts} items=${[['Engine', engine], ...(author ? [['Author', author]] : []), ['Lag in records', count(metrics.lag)],
+    ['Records in', count(metrics.recordsIn)], ['Records out', count(metrics.recordsOut)], ['Bad records', count(metrics.badRecords)]]} />`}
   <pre>${statementText}</pre>
   ${graph?.nodes.length > 0 && html`<ul class="graph table" aria-label="Graph" tabindex="0">
     <${Step} nodes=${graph.nodes} node=${{ kind: 'SINK', label: sinks[0] ?? 'the client', inputs: [graph.nodes.at(-1).id] }} /></ul>`}

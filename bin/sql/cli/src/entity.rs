@@ -20,8 +20,15 @@ const TOPICS: Columns = &[
     ("Consumers", "/consumerCount"),
     ("Groups", "/consumerGroupCount"),
 ];
-const QUERIES: Columns =
-    &[("Query", "/id"), ("Type", "/queryType"), ("State", "/state"), ("Engine", "/engine"), ("Lag", "/lag"), ("Sink", "/sinks")];
+const QUERIES: Columns = &[
+    ("Query", "/id"),
+    ("Type", "/queryType"),
+    ("State", "/state"),
+    ("Engine", "/engine"),
+    ("Lag", "/lag"),
+    ("Sink", "/sinks"),
+    ("Reason", "/pauseReason"),
+];
 const FUNCTIONS: Columns = &[("Function", "/name"), ("Type", "/type"), ("Category", "/category")];
 const VALUES: Columns = &[("Name", "/name"), ("Value", "/value")];
 const SOURCE: Columns = &[
@@ -46,6 +53,7 @@ const QUERY: Columns = &[
     ("Query", "/id"),
     ("State", "/state"),
     ("Errors", "/queryErrors"),
+    ("Author", "/author"),
     ("Engine", "/engine"),
     ("Sources", "/sources"),
     ("Sink", "/sinks"),

@@ -37,6 +37,7 @@ const OF_QUERY: [Family; 15] = [
 /// The page has the queries that the user may see.
 pub fn page(service: &Service, user: &User, started: SystemTime) -> Result<String, ApiError> {
     const STATE: &str = "ottla_sql_query_state";
+    const LACKS: &str = "ottla_sql_query_lacks_rights";
     let mut page = Exposition::default();
     let is_active = matches!(service.role(), Role::Active | Role::Unused);
     page.single("ottla_sql_active", Gauge, "1 if this server runs the queries.", u8::from(is_active));
@@ -49,6 +50,10 @@ pub fn page(service: &Service, user: &User, started: SystemTime) -> Result<Strin
         for state in Report::STATES {
             page.sample(STATE, &[("query", &deployed.query.id), ("state", state)], u8::from(report.state(deployed) == state));
         }
+    }
+    page.family(LACKS, Gauge, "1 while the query is paused for the rights of its author. Only the active server has it.");
+    for (report, deployed) in queries.iter().filter(|_| is_active) {
+        page.sample(LACKS, &[("query", &deployed.query.id)], u8::from(report.pause.is_some() && !deployed.query.is_paused));
     }
     for (end, kind, help, value) in OF_QUERY.into_iter().filter(|(end, ..)| is_active || *end != "lag") {
         let name = format!("ottla_sql_query_{end}");

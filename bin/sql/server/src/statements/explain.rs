@@ -79,9 +79,9 @@ impl Session {
 fn errors(session: &Session, deployed: &Deployed, report: &Report) -> Value {
     let stopped = report.error.iter().map(|(message, time)| (message, *time, "UNKNOWN"));
     let waiting = report.status.problem.iter().filter(|_| report.error.is_none()).map(|message| (message, now_ms(), "SYSTEM"));
-    Value::from_iter(stopped.chain(waiting).map(|(message, time, kind)| {
-        json!({ "errorMessage": session.readable_error(deployed, message), "timestamp": time, "type": kind })
-    }))
+    let errors = stopped.chain(waiting).map(|(message, time, kind)| (session.readable_error(deployed, message), time, kind));
+    let all = report.pause.iter().map(|(reason, time)| (reason.as_str(), *time, "USER")).chain(errors);
+    all.map(|(message, time, kind)| json!({ "errorMessage": message, "timestamp": time, "type": kind })).collect()
 }
 
 /// `PRINT` has no plan.

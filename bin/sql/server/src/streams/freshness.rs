@@ -6,7 +6,8 @@ use crate::queries::Deployed;
 use crate::statements::Session;
 use std::sync::Arc;
 
-/// Fails if a query has failed on which the table of `keeper` depends. The table's rows would be wrong without a sign.
+/// Fails if a query on which the table of `keeper` depends has failed, or waits for its author's rights. The table's rows would be
+/// wrong without a sign.
 pub fn require_running(session: &Session, metastore: &Metastore, keeper: &Deployed, table: &str) -> Result<(), ApiError> {
     for deployed in [keeper.clone()].into_iter().chain(metastore.upstream(keeper.inputs())) {
         if let Some(failure) = failure(session, &deployed) {
@@ -28,7 +29,7 @@ fn failure(session: &Session, deployed: &Deployed) -> Option<String> {
     });
     [deployed].into_iter().chain(&runner).filter(|_| !deployed.query.is_paused).find_map(|part| {
         let report = queries.report(part);
-        let cause = session.readable_error(deployed, &report.error.as_ref()?.0);
+        let cause = session.readable_error(deployed, &report.pause.as_ref().or(report.error.as_ref())?.0);
         Some(format!("The query {} is in the state {}: {cause}", deployed.query.id, report.state(deployed)))
     })
 }

@@ -9,6 +9,7 @@ use crate::settings::properties::{self, OFFSET_RESET};
 use crate::statements::Session;
 use crate::store::Snapshot;
 use crate::threads::poll_until;
+use crate::user::CONFIRM_EVERY;
 use ottla_client::Driver;
 use ottla_core::security::Operation;
 use ottla_sql_engine::{Output, Plan, Pull, ResultRow};
@@ -17,7 +18,7 @@ use ottla_system::datetime::now_ms;
 use slog::warn;
 use std::sync::Arc;
 use std::task::Poll;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// A pull query waits so long for the state of its table.
 const RESTORE_WAIT: Duration = Duration::from_secs(15);
@@ -30,8 +31,11 @@ pub fn push(session: &Session, text: &str, plan: &Arc<Plan>, outlet: &mut Outlet
     outlet.final_message = Some("Query Completed");
     let mut rows = Rows { outlet, query_id: Some(&open.id), columns: plan.columns(), key_columns: &[], warning: None };
     let outcome = Driver::default().run(&mut session.user.client(), |exchange| {
+        if let Err(error) = session.user.confirm() {
+            return Poll::Ready(Ok(Err(error)));
+        }
         let had_warning = rows.warning.is_some();
-        let polled = query.poll(exchange, now_ms(), &mut rows);
+        let polled = query.poll(exchange, now_ms(), &mut rows).map_err(|why| Code::Internal.error(why));
         // A client may insert a row as soon as it has the header, and expects to see that row.
         if query.is_positioned() {
             rows.begin();
@@ -42,7 +46,7 @@ pub fn push(session: &Session, text: &str, plan: &Arc<Plan>, outlet: &mut Outlet
         rows.outlet.keep_alive();
         if rows.outlet.is_over() { Poll::Ready(Ok(Ok(()))) } else { polled.map(Ok) }
     });
-    outcome?.map_err(|why| Code::Internal.error(why))?;
+    outcome??;
     rows.begin();
     if query.is_limit_reached() {
         outlet.final_message = Some("Limit Reached");
@@ -62,7 +66,13 @@ pub fn pull(session: &Session, metastore: &Metastore, mut pull: Pull, outlet: &m
     check()?;
     let (columns, key_columns) = (pull.columns.clone(), pull.key_columns.clone());
     let mut rows = Rows { outlet, query_id: None, columns: &columns, key_columns: &key_columns, warning: None };
+    let mut authorized = Instant::now();
     while !rows.outlet.is_over() {
+        // Each page has the newest rows, and a slow reader can make the query last.
+        if authorized.elapsed() >= CONFIRM_EVERY {
+            authorized = Instant::now();
+            session.user.require(Operation::Read, [&table.topic])?;
+        }
         let mut state = snapshot(session, &store, &pull.query_id, check)?;
         let Some(page) = pull.next_page(&mut state, now_ms()).map_err(|failure| Code::Internal.error(failure))? else { break };
         // The store can't reuse space while a snapshot lasts, and the reader may be slow.
