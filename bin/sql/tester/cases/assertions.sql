@@ -20,6 +20,8 @@ CREATE OR REPLACE TABLE counts AS SELECT door, COUNT(*) AS n FROM rings WHERE lo
 PAUSE ALL;
 INSERT INTO rings VALUES ('Tür', true);
 RESUME ALL;
+ASSERT VALUES rings (loud) VALUES (true);
+ASSERT VALUES rings (door) VALUES ('Tür');
 ASSERT VALUES counts VALUES ('Tür', 1);
 ASSERT VALUES counts VALUES ('Tür', 2);
 

@@ -30,7 +30,12 @@ pub fn check(sandbox: &mut Sandbox, assertion: &Assertion, now_ms: i64) -> Resul
     let columns: Vec<&Column> = source.key.iter().chain(&source.value).chain(&pseudo).collect();
     let is_tombstone = matches!(assertion, Assertion::Tombstone(_));
     let compared = source.key.len() + if is_tombstone { 0 } else { source.value.len() };
-    let expected = Row { values: evaluate(row, &columns, compared, now_ms)?, is_tombstone };
+    let mut values = evaluate(row, &columns, compared, now_ms)?;
+    if is_tombstone {
+        // As in ksqlDB, a tombstone needs its whole key.
+        values[..compared].iter_mut().for_each(|value| _ = value.get_or_insert_default());
+    }
+    let expected = Row { values, is_tombstone };
 
     let topic = sandbox.cluster.topics.entry(source.topic.clone()).or_default();
     let place = topic.places.get(topic.asserted).copied();
@@ -46,7 +51,7 @@ pub fn check(sandbox: &mut Sandbox, assertion: &Assertion, now_ms: i64) -> Resul
     Ok(())
 }
 
-/// The expected value of each column. As in `INSERT`, the first `compared` columns are null unless the statement names them.
+/// The expected value of each column that the statement names. Without names, it gives the first `compared` columns.
 fn evaluate(row: &RowValues, columns: &[&Column], compared: usize, now_ms: i64) -> Result<Vec<Option<Value>>, Fault> {
     let count = if row.columns.is_empty() { compared } else { row.columns.len() };
     if row.values.len() != count {
@@ -64,7 +69,6 @@ fn evaluate(row: &RowValues, columns: &[&Column], compared: usize, now_ms: i64) 
             return Err(expression.error(format!("The column {} has two values.", columns[at].name)).into());
         }
     }
-    values[..compared].iter_mut().filter(|value| value.is_none()).for_each(|value| *value = Some(Value::Null));
     Ok(values)
 }
 

@@ -108,7 +108,8 @@ fn the_scripts_pass_however_they_are_saved() {
 fn each_difference_fails_a_script() {
     let changes = [
         ("(40, 7, 2.5)", "(41, 7, 2.5)", "line 7: Record 1 of LOW differs"),
-        (", litres) VALUES (40, 7, 2.5)", ") VALUES (40, 7)", "LITRES=null"),
+        ("(40, 7, 2.5)", "(40, 7, NULL)", "LITRES=null"),
+        ("(loud) VALUES (true)", "(loud) VALUES (false)", "expected: LOUD=false\n"),
         ("NULL VALUES low (id) KEY", "VALUES low (id) VALUES", "a tombstone"),
         ("'LOW'", "'low'", "KAFKA_TOPIC"),
         ("RESUME ALL;", "", "Record 2 of COUNTS is missing"),
@@ -117,7 +118,7 @@ fn each_difference_fails_a_script() {
         ("120000);", "120000)", "Add a semicolon"),
         ("NOWHERE", "ELSEWHERE", "another message"),
         ("CREATE STREAM lost AS SELECT * FROM", "DROP STREAM IF EXISTS", "all its statements succeeded"),
-        ("expected.error", "expect.error", "line 33: The directive"),
+        ("expected.error", "expect.error", "line 35: The directive"),
         ("--@test: a table", "-- a table", "line 2: No test has begun"),
     ];
     each_fails("@a", SCRIPTS, &changes);
