@@ -81,7 +81,7 @@ impl Layout {
     pub fn decode(&self, payload: &[u8]) -> Result<Value, Error> {
         match &self.codec {
             Codec::Avro(codec) => codec.decode(&self.outline, payload),
-            Codec::Json => json::Shape::of(&self.sql_type).read(json::text_of(payload)?),
+            Codec::Json => json::Shape::of(&self.sql_type).read_record(&json::text_of(payload)?),
             Codec::Protobuf(_) => protobuf::decode(&self.outline, payload),
         }
     }

@@ -72,14 +72,14 @@ impl Reader {
 
     fn fill(&mut self, bytes: &[u8], slots: &mut [Value]) -> Result<bool, Error> {
         let format = self.format;
-        // No JSON text begins with a zero byte, so the format JSON can read the records of JSON_SR too.
+        // The format JSON can read the records of JSON_SR too.
         let text =
-            || json::text_of(if format == Format::JsonSr || bytes.first() == Some(&0) { frame::split(bytes)?.1 } else { bytes });
+            || json::text_of(if format == Format::JsonSr || json::has_schema_id(bytes) { frame::split(bytes)?.1 } else { bytes });
         let whole = match &mut self.method {
             Method::Ignore => return Ok(true),
             Method::Delimited(parser) => return parser.read(bytes, slots).map(|()| true),
-            Method::JsonObject(object) => return object.read(text()?, slots),
-            Method::JsonBare(shape) => shape.read(text()?)?,
+            Method::JsonObject(object) => return object.read(&text()?, slots),
+            Method::JsonBare(shape) => shape.read_record(&text()?)?,
             Method::Kafka => kafka::read(bytes, &self.whole)?,
             Method::Generated(decoder) => decoder.decode(bytes)?,
             Method::Registered(decoders) => decoders.decode(bytes, format, &self.whole)?,

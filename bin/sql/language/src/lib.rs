@@ -12,6 +12,8 @@ mod decimal;
 mod double;
 mod error;
 pub mod functions;
+#[doc(hidden)]
+pub mod json_text;
 pub mod limits;
 mod parser;
 mod sql_type;

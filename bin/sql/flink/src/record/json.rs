@@ -1,7 +1,8 @@
 //! Reads and writes JSON with Flink's functions.
 //!
 //! Flink parses an object twice, into its names and into the texts of its values. A column takes the member of exactly its name,
-//! or else the first one whose upper case is its name. A text that does not fit its type gives null.
+//! or else the first one whose upper case is its name. The embedded engine takes the last of those. A text that does not fit its type
+//! gives null.
 
 use super::{Decoded, fits};
 use crate::expression::is_finite;

@@ -3,23 +3,19 @@
 mod generate;
 mod object;
 mod raw;
+mod reading;
 mod shape;
+mod text;
 mod write;
 
 pub use generate::{generate, generate_bare};
 pub use object::Object;
 pub use shape::Shape;
+pub use text::{has_schema_id, text_of};
 pub use write::{Template, Times, encode, write_list};
 
 use crate::Error;
 use serde::de::DeserializeSeed;
-
-/// The text of a record, without a byte order mark.
-#[inline]
-pub fn text_of(bytes: &[u8]) -> Result<&str, Error> {
-    let text = str::from_utf8(bytes).map_err(|error| Error::Invalid(format!("The record is not JSON in UTF-8: {error}.")))?;
-    Ok(text.strip_prefix('\u{feff}').unwrap_or(text))
-}
 
 /// Reads a whole text with `seed`.
 #[inline]

@@ -1,15 +1,15 @@
 //! [`Object`]: reads the members of a JSON object into columns or the fields of a struct.
 //!
-//! A field takes the member of exactly its name, or else the first one whose upper case is its name. Other members are skipped.
+//! A field takes the member of exactly its name, or else the last one whose upper case is its name. Of two members with one
+//! name, the last counts. Other members are skipped.
 
+use super::reading::Reading;
 use super::shape::{Seed, Shape};
 use super::{parse, pass};
 use crate::Error;
 use crate::error::excerpt;
-use crate::limits::Allowance;
 use ottla_sql_language::{Field, Value, quote_name};
 use serde::de::{self, DeserializeSeed, Deserializer, IgnoredAny, MapAccess, Unexpected, Visitor};
-use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -29,29 +29,19 @@ struct Slot {
     /// The usual spelling of a member for a name in upper case.
     lower: Option<String>,
     shape: Shape,
-    /// The other field whose name is the upper case of this one.
-    upper: Option<usize>,
-}
-
-/// The field that a member's name means.
-enum Match {
-    Exact(usize),
-    Upper(usize),
-    None,
 }
 
 impl Object {
     /// Prepares these fields.
     pub fn of(fields: &[Field]) -> Object {
         let places: BTreeMap<String, usize> = fields.iter().enumerate().map(|(at, field)| (field.name.clone(), at)).collect();
-        let slot = |(at, field): (usize, &Field)| {
-            let upper = places.get(&field.name.to_uppercase()).copied().filter(|upper| *upper != at);
+        let is_alone = |(at, field): (usize, &Field)| places.get(&field.name.to_uppercase()).is_none_or(|upper| *upper == at);
+        let slot = |field: &Field| {
             let lower =
                 Some(field.name.to_lowercase()).filter(|lower| *lower != field.name && lower.to_uppercase() == field.name);
-            Slot { name: field.name.clone(), lower, shape: Shape::of(&field.sql_type), upper }
+            Slot { name: field.name.clone(), lower, shape: Shape::of(&field.sql_type) }
         };
-        let slots: Vec<Slot> = fields.iter().enumerate().map(slot).collect();
-        Object { is_unambiguous: slots.iter().all(|slot| slot.upper.is_none()), slots, places }
+        Object { is_unambiguous: fields.iter().enumerate().all(is_alone), slots: fields.iter().map(slot).collect(), places }
     }
 
     /// Saves work on the fields that are not `used`.
@@ -63,9 +53,9 @@ impl Object {
             .for_each(|(_, slot)| slot.shape.disuse());
     }
 
-    /// Reads a whole text into `values`, which are null. Gives false if the text is `null`.
+    /// Reads the text of a record into `values`, which are null. Gives false if the text is `null`.
     pub fn read(&self, text: &str, values: &mut [Value]) -> Result<bool, Error> {
-        parse(text, self.seed(values, &Allowance::default()))
+        Reading::first_value(text, |json, reading| parse(json, self.seed(values, reading)))
     }
 
     pub(super) fn len(&self) -> usize {
@@ -76,35 +66,27 @@ impl Object {
         &self.slots[at].shape
     }
 
-    pub(super) fn seed<'a>(&'a self, values: &'a mut [Value], allowance: &'a Allowance) -> Members<'a> {
-        Members { object: self, values, allowance }
+    pub(super) fn seed<'a>(&'a self, values: &'a mut [Value], reading: &'a Reading) -> Members<'a> {
+        Members { object: self, values, reading }
     }
 
     /// Members mostly come in the order of the fields, so the search begins at `expected`.
     #[inline]
-    fn find(&self, name: &str, expected: usize) -> Match {
-        if self.is_unambiguous {
-            for at in (expected..self.len()).chain(0..expected).take(SEARCHED_FIELDS_MAX) {
-                let known = &self.slots[at].name;
-                if known.len() != name.len() {
-                    continue;
-                }
-                if self.slots[at].lower.as_deref() == Some(name) {
-                    return Match::Upper(at);
-                }
-                if known == name {
-                    return Match::Exact(at);
-                }
-                if known.bytes().zip(name.bytes()).all(|(known, byte)| known == byte.to_ascii_uppercase()) {
-                    return Match::Upper(at);
-                }
-            }
-            if self.len() <= SEARCHED_FIELDS_MAX && name.is_ascii() {
-                return Match::None;
+    fn find(&self, name: &str, expected: usize) -> Option<usize> {
+        for at in (expected..self.len()).chain(0..expected).take(SEARCHED_FIELDS_MAX) {
+            let known = &self.slots[at].name;
+            if known.len() == name.len()
+                && (self.slots[at].lower.as_deref() == Some(name)
+                    || known == name
+                    || known.bytes().zip(name.bytes()).all(|(known, byte)| known == byte.to_ascii_uppercase()))
+            {
+                return Some(at);
             }
         }
-        let exact = self.places.get(name).copied().map(Match::Exact);
-        exact.or_else(|| self.places.get(&name.to_uppercase()).copied().map(Match::Upper)).unwrap_or(Match::None)
+        if self.len() <= SEARCHED_FIELDS_MAX && name.is_ascii() {
+            return None;
+        }
+        self.places.get(name).or_else(|| self.places.get(&name.to_uppercase())).copied()
     }
 }
 
@@ -112,18 +94,45 @@ impl Object {
 pub(super) struct Members<'a> {
     object: &'a Object,
     values: &'a mut [Value],
-    allowance: &'a Allowance,
+    reading: &'a Reading,
 }
 
 impl Members<'_> {
-    /// Reads one member for two fields, such as `id` and `ID`.
-    fn read_twice(&mut self, json: &str, exact: usize, upper: usize) -> Result<(), Error> {
-        self.values[exact] = parse(json, Seed(self.object.shape(exact), self.allowance))?;
-        if self.values[upper].is_null() {
-            // The other field may have another type, and a member of its own.
-            self.values[upper] = parse(json, Seed(self.object.shape(upper), self.allowance)).unwrap_or_default();
+    /// Chooses a member for each field, and converts only those.
+    #[cold]
+    fn choose(self, members: &[(String, &str)]) -> Result<(), Error> {
+        let places = &self.object.places;
+        let by_upper = members.iter().filter_map(|(name, json)| Some((*places.get(&name.to_uppercase())?, (name, *json))));
+        let mut chosen = BTreeMap::new();
+        chosen.extend(by_upper);
+        chosen.extend(members.iter().filter_map(|(name, json)| Some((*places.get(name)?, (name, *json)))));
+        for (at, (name, json)) in chosen {
+            let slot = &self.object.slots[at];
+            self.values[at] = match parse(json, Seed(&slot.shape, self.reading)) {
+                // With the fields `id` and `ID`, the member `id` need not fit both.
+                Err(_) if *name != slot.name && places.contains_key(name) => Value::Null,
+                value => value.map_err(|error| error.within(&slot.name))?,
+            };
         }
         Ok(())
+    }
+}
+
+/// The fields that have had a member. The first 128 need no memory.
+#[derive(Default)]
+struct Seen(u128, Vec<bool>);
+
+impl Seen {
+    /// Notes a field, and says whether it was noted before.
+    #[inline]
+    fn repeats(&mut self, at: usize) -> bool {
+        let Some(beyond) = at.checked_sub(u128::BITS as usize) else {
+            let before = self.0;
+            self.0 |= 1 << at;
+            return self.0 == before;
+        };
+        self.1.resize(self.1.len().max(beyond + 1), false);
+        std::mem::replace(&mut self.1[beyond], true)
     }
 }
 
@@ -151,23 +160,23 @@ impl<'de> Visitor<'de> for Members<'_> {
         Err(E::invalid_type(Unexpected::Other(&excerpt(text)), &self))
     }
 
-    fn visit_map<A: MapAccess<'de>>(mut self, mut input: A) -> Result<bool, A::Error> {
-        let (object, mut expected) = (self.object, 0);
+    fn visit_map<A: MapAccess<'de>>(self, mut input: A) -> Result<bool, A::Error> {
+        if self.reading.is_careful || !self.object.is_unambiguous {
+            return self.choose(&Reading::distinct_members(input)?).map(|()| true).map_err(pass);
+        }
+        let (object, mut expected, mut seen) = (self.object, 0, Seen::default());
         while let Some(found) = input.next_key_seed(Name { object, expected })? {
-            let (Match::Exact(at) | Match::Upper(at)) = found else {
+            let Some(at) = found else {
                 input.next_value::<IgnoredAny>()?;
                 continue;
             };
             let slot = &object.slots[at];
             expected = at + 1;
-            if let Some(upper) = slot.upper {
-                self.read_twice(input.next_value::<&RawValue>()?.get(), at, upper).map_err(pass)?;
-                continue;
+            if seen.repeats(at) {
+                self.reading.doubt();
             }
-            let value = input.next_value_seed(Seed(&slot.shape, self.allowance)).map_err(|error| within(&slot.name, &error))?;
-            if matches!(found, Match::Exact(_)) || self.values[at].is_null() {
-                self.values[at] = value;
-            }
+            self.values[at] =
+                input.next_value_seed(Seed(&slot.shape, self.reading)).map_err(|error| within(&slot.name, &error))?;
         }
         Ok(true)
     }
@@ -185,23 +194,23 @@ struct Name<'a> {
 }
 
 impl<'de> DeserializeSeed<'de> for Name<'_> {
-    type Value = Match;
+    type Value = Option<usize>;
 
     #[inline]
-    fn deserialize<D: Deserializer<'de>>(self, input: D) -> Result<Match, D::Error> {
+    fn deserialize<D: Deserializer<'de>>(self, input: D) -> Result<Option<usize>, D::Error> {
         input.deserialize_str(self)
     }
 }
 
 impl Visitor<'_> for Name<'_> {
-    type Value = Match;
+    type Value = Option<usize>;
 
     fn expecting(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.write_str("a name")
     }
 
     #[inline]
-    fn visit_str<E>(self, name: &str) -> Result<Match, E> {
+    fn visit_str<E>(self, name: &str) -> Result<Option<usize>, E> {
         Ok(self.object.find(name, self.expected))
     }
 }

@@ -4,6 +4,7 @@
 
 use crate::Error;
 use crate::limits::LEVELS_MAX;
+use ottla_sql_language::json_text::{Numbers, rewrite};
 use serde::de::{Deserializer, Visitor};
 use serde_json::value::RawValue;
 use std::borrow::Cow;
@@ -29,7 +30,7 @@ fn at_level(json: &str, level: usize) -> Result<Cow<'_, str>, Error> {
 fn rewritten(json: &str, level: usize) -> Result<Cow<'_, str>, Error> {
     Ok(match json.as_bytes() {
         [b'"', ..] => serde_json::Deserializer::from_str(json).deserialize_bytes(Unescaped).map_err(Error::invalid)?.into(),
-        [b'{', ..] => ottla_formats::json::compact(json).into(),
+        [b'{' | b'-' | b'0'..=b'9', ..] => rewrite(json, Numbers::Scientific).into(),
         [b'[', ..] if level == LEVELS_MAX => return Err(Error::Invalid(format!("The array has more than {LEVELS_MAX} levels."))),
         [b'[', ..] => {
             let mut text = String::from("[");

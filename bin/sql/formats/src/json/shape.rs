@@ -2,10 +2,11 @@
 //!
 //! As in ksqlDB, a number may come as a string, an integer column drops a fraction, and a `STRING` takes any JSON.
 
+use super::reading::Reading;
 use super::{Object, parse, pass, raw};
-use crate::limits::Allowance;
 use crate::{Error, scalar};
-use ottla_sql_language::{Field, SqlType, Value};
+use bigdecimal::ToPrimitive;
+use ottla_sql_language::{Field, SqlType, Value, parse_decimal};
 use serde::de::{self, Deserialize, DeserializeSeed, Deserializer, MapAccess, SeqAccess, Unexpected, Visitor};
 use serde_json::value::RawValue;
 use std::fmt;
@@ -61,7 +62,18 @@ impl Shape {
 
     /// Reads a whole text.
     pub fn read(&self, text: &str) -> Result<Value, Error> {
-        parse(text, Seed(self, &Allowance::default()))
+        Reading::whole(text, |json, reading| parse(json, Seed(self, reading)))
+    }
+
+    /// Reads the first value in the text of a record.
+    pub fn read_record(&self, text: &str) -> Result<Value, Error> {
+        Reading::first_value(text, |json, reading| parse(json, Seed(self, reading)))
+    }
+
+    /// Reads a `BIGINT` without the detour over a double.
+    fn read_exactly(&self, json: &str) -> Result<Value, Error> {
+        let whole = parse_decimal(json).ok().and_then(|number| number.with_scale(0).to_i64());
+        whole.map_or_else(|| parse(json, Seed(self, &Reading::default())), |number| Ok(number.into()))
     }
 
     fn read_written(&self, json: &str) -> Result<Value, Error> {
@@ -85,16 +97,16 @@ impl Shape {
 }
 
 /// Reads a union: the struct itself, or else the value of the branch that keeps most of it.
-fn read_union(object: &Object, json: &str, allowance: &Allowance) -> Result<Value, Error> {
+fn read_union(object: &Object, json: &str, reading: &Reading) -> Result<Value, Error> {
     // Each branch parses the text again.
-    allowance.take(object.len().saturating_mul(1 + json.len() / 64))?;
+    reading.take(object.len().saturating_mul(1 + json.len() / 64))?;
     let mut fields = vec![Value::Null; object.len()];
     if json.starts_with('{') {
-        parse(json, object.seed(&mut fields, allowance))?;
+        parse(json, object.seed(&mut fields, reading))?;
     }
     if fields.iter().all(Value::is_null) {
         let natural = (0..object.len()).rev().filter(|at| object.shape(*at).is_natural(json));
-        let read = natural.filter_map(|at| Some((at, parse(json, Seed(object.shape(at), allowance)).ok()?)));
+        let read = natural.filter_map(|at| Some((at, parse(json, Seed(object.shape(at), reading)).ok()?)));
         let best =
             read.max_by_key(|(_, value)| value.as_struct().map(|fields| fields.iter().filter(|field| !field.is_null()).count()));
         let (at, value) = best.ok_or_else(|| Error::invalid("The value fits no branch of the union"))?;
@@ -105,7 +117,7 @@ fn read_union(object: &Object, json: &str, allowance: &Allowance) -> Result<Valu
 
 /// Reads one value.
 #[derive(Clone, Copy)]
-pub(super) struct Seed<'a>(pub &'a Shape, pub &'a Allowance);
+pub(super) struct Seed<'a>(pub &'a Shape, pub &'a Reading);
 
 impl<'de> DeserializeSeed<'de> for Seed<'_> {
     type Value = Value;
@@ -118,6 +130,9 @@ impl<'de> DeserializeSeed<'de> for Seed<'_> {
                 Some(json) => read_union(object, json.get(), self.1).map_err(pass),
                 None => Ok(Value::Null),
             },
+            Kind::Plain if self.1.is_careful && self.0.of == SqlType::Bigint => {
+                self.0.read_exactly(<&RawValue>::deserialize(input)?.get()).map_err(pass)
+            }
             _ => input.deserialize_any(self),
         }
     }
@@ -151,7 +166,13 @@ impl<'de> Visitor<'de> for Seed<'_> {
     fn visit_f64<E: de::Error>(self, number: f64) -> Result<Value, E> {
         match self.0.of {
             SqlType::Double => Ok(Value::Double(number)),
-            _ if number.abs() < i64::MAX as f64 => self.visit_i64(number as i64),
+            _ if number.abs() < i64::MAX as f64 => {
+                // A double has 15 digits, and rounding the others can change the whole part.
+                if number.abs() >= 1e14 {
+                    self.1.doubt();
+                }
+                self.visit_i64(number as i64)
+            }
             _ => Err(pass(scalar::misfit(&format_args!("{number:e}"), &self.0.of))),
         }
     }
@@ -192,6 +213,14 @@ impl<'de> Visitor<'de> for Seed<'_> {
                 let mut fields: Arc<[Value]> = (0..object.len()).map(|_| Value::Null).collect();
                 object.seed(Arc::make_mut(&mut fields), self.1).visit_map(input)?;
                 Ok(Value::Struct(fields))
+            }
+            Kind::Map(entry) if self.1.is_careful => {
+                let read = |(name, json): (String, &str)| {
+                    self.1.take(2)?;
+                    Ok((scalar::from_text(&name, &entry.shape(0).of)?, parse(json, Seed(entry.shape(1), self.1))?))
+                };
+                let entries: Result<Vec<_>, Error> = Reading::distinct_members(input)?.into_iter().map(read).collect();
+                entries.map(Value::map).map_err(pass)
             }
             Kind::Map(entry) => {
                 let mut entries = Vec::new();

@@ -5,7 +5,7 @@ use super::*;
 #[test]
 fn json_members_match_exactly_or_by_upper_case() {
     let topic = Topic::declared(Format::Json, "ID INT, `tag` STRING, `GRÖSSE` INT");
-    assert_eq!(topic.read(r#"{"größe":3,"x":[{}],"Id":1,"id":2,"TAG":"no"}"#).unwrap(), "[1,null,3]");
+    assert_eq!(topic.read(r#"{"größe":3,"x":[{}],"Id":1,"id":2,"TAG":"no"}"#).unwrap(), "[2,null,3]");
     assert_eq!(topic.read("\u{feff} {\"id\":1,\"ID\":2,\"t\\u0061g\":\"yes\"}\r\n").unwrap(), r#"[2,"yes",null]"#);
     assert_eq!(topic.read("null").unwrap(), "[]");
     let twins = Topic::declared(Format::Json, "ID INT, `id` STRING");
@@ -43,7 +43,55 @@ fn json_values_are_coerced_or_refused_with_their_column() {
         [("INT", "2147483648"), ("BIGINT", "9223372036854775808"), ("BIGINT", "-9223372036854775809"), ("TIME", "86400000")];
     let others = [("BOOLEAN", "1"), ("DECIMAL(3, 1)", "1.25"), ("DECIMAL(3, 1)", "1e999999999"), ("ARRAY<INT>", "{}")];
     numbers.into_iter().chain(others).for_each(|(of, json)| refused(read(of, json), "A: "));
-    refused(read("INT", "1} {"), "not valid JSON");
+    refused(read("INT", "1 {"), "not valid JSON");
+}
+
+#[test]
+fn the_last_of_equal_json_members_counts_at_each_level() {
+    for (of, json, expected) in [
+        ("STRING", r#"{"a":"new","a":"paid"}"#, r#""paid""#),
+        ("INT", r#"{"a":1,"a":null}"#, "null"),
+        ("INT", r#"{"A":null,"a":1}"#, "null"),
+        ("INT", r#"{"a":"no number","a":2}"#, "2"),
+        ("INT", r#"{"A":2,"a":"no number"}"#, "2"),
+        ("ARRAY<STRUCT<B INT, C INT>>", r#"{"a":[{"b":1,"c":2,"b":3}]}"#, r#"[{"B":3,"C":2}]"#),
+        ("STRUCT<B INT, C INT>", r#"{"a":{"b":1},"a":{"c":2}}"#, r#"{"B":null,"C":2}"#),
+        ("MAP<STRING, INT>", r#"{"a":{"k":true,"k":2}}"#, r#"{"k":2}"#),
+        ("STRING", r#"{"a":[{"k":1,"l":"\u00e9","k":1e3}]}"#, r#""[{\"k\":1E+3,\"l\":\"é\"}]""#),
+        ("BIGINT", r#"{"a":9007199254740993.0}"#, "9007199254740993"),
+    ] {
+        let read = |format, bytes: &[u8]| Topic::declared(format, &format!("A {of}")).read(bytes).unwrap();
+        assert_eq!(read(Format::Json, json.as_bytes()), format!("[{expected}]"), "{json}");
+        assert_eq!(read(Format::JsonSr, &framed(1, json.as_bytes())), format!("[{expected}]"), "{json}");
+    }
+    refused(Topic::declared(Format::Json, "A INT").read(r#"{"a":1,"a":"no number"}"#), "A: ");
+    let wide = Topic::declared(Format::Json, &(0..200).map(|at| format!("C{at} INT")).collect::<Vec<_>>().join(","));
+    assert!(wide.read(r#"{"C199":1,"c199":2}"#).unwrap().ends_with("null,1]"));
+}
+
+#[test]
+fn the_first_json_value_counts_in_each_encoding() {
+    let (topic, json, row) = (Topic::declared(Format::Json, "A STRING"), r#"{"a":"é😀"}"#, r#"["é😀"]"#);
+    for tail in [&b"\0"[..], b",", b"\n{\"a\":\"y\"}", b"\xff\xfe"] {
+        assert_eq!(topic.read([json.as_bytes(), tail].concat()).unwrap(), row);
+        assert_eq!(topic.read(framed(1, &[json.as_bytes(), tail].concat())).unwrap(), row);
+    }
+    for text in [json.to_owned(), format!("\u{feff}{json}\0")] {
+        let utf16 = |bytes: fn(u16) -> [u8; 2]| Vec::from_iter(text.encode_utf16().flat_map(bytes));
+        let utf32 = |bytes: fn(u32) -> [u8; 4]| Vec::from_iter(text.chars().map(u32::from).flat_map(bytes));
+        for bytes in [utf16(u16::to_le_bytes), utf16(u16::to_be_bytes), utf32(u32::to_le_bytes), utf32(u32::to_be_bytes)] {
+            assert_eq!(topic.read(&bytes).unwrap(), row);
+            assert_eq!(Topic::declared(Format::JsonSr, "A STRING").read(framed(1, &bytes)).unwrap(), row);
+        }
+    }
+    assert_eq!(topic.read([&[0, 0x7b, 0, 0x22, 0], json.as_bytes()].concat()).unwrap(), row, "a large schema id");
+    refused(topic.read(b"{\"a\":\"\xe9\"}"), "UTF-8");
+    let mut bare = Topic::declared(Format::Json, "A INT");
+    bare.encoding.wrap_single = Some(false);
+    assert_eq!(bare.read("12 x").unwrap(), "[12]");
+    refused(bare.read(53i32.to_be_bytes()), "not valid JSON");
+    refused(bare.read("12,5"), "not valid JSON");
+    refused(rest::read_value("12 x", &ottla_sql_language::SqlType::Integer), "not valid JSON");
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! The functions between bytes and other types.
 
-use base64::prelude::{BASE64_STANDARD, BASE64_STANDARD_NO_PAD, Engine};
+use base64::engine::{GeneralPurpose, general_purpose::NO_PAD};
+use base64::prelude::{BASE64_STANDARD, Engine};
 use md5::{Digest, Md5};
 use rand_chacha::rand_core::RngCore;
 
@@ -79,7 +80,7 @@ fn decode(text: &str, encoding: &str) -> Result<Vec<u8>, Failure> {
         "hex" => from_hex(text),
         "utf8" => Some(text.into()),
         "ascii" => Some(text.chars().map(|letter| if letter.is_ascii() { letter as u8 } else { b'?' }).collect()),
-        "base64" => BASE64_STANDARD_NO_PAD.decode(text.replace(['\r', '\n'], "").trim_end_matches('=')).ok(),
+        "base64" => from_base64(text),
         _ => return Err(Failure::is_not(encoding, ENCODINGS)),
     };
     bytes.ok_or_else(|| Failure::is_not(text, encoding))
@@ -87,6 +88,13 @@ fn decode(text: &str, encoding: &str) -> Result<Vec<u8>, Failure> {
 
 fn hex(bytes: &[u8]) -> String {
     bytes.iter().flat_map(|byte| [byte >> 4, byte & 0x0f]).filter_map(|digit| char::from_digit(digit.into(), 16)).collect()
+}
+
+/// Reads both alphabets, with white space, and with or without padding.
+fn from_base64(text: &str) -> Option<Vec<u8>> {
+    const ENGINE: GeneralPurpose = GeneralPurpose::new(&base64::alphabet::STANDARD, NO_PAD.with_decode_allow_trailing_bits(true));
+    let standard = text.replace(|letter: char| letter.is_ascii_whitespace(), "").replace('-', "+").replace('_', "/");
+    ENGINE.decode(standard.trim_end_matches('=')).ok()
 }
 
 /// Reads `0a1b`, `X'0a1b'` or `0xa1b`.

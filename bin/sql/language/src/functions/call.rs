@@ -12,7 +12,7 @@ use ottla_regex::Finder;
 use super::resolve::Resolved;
 use super::{Body, Function, Outcome, regex};
 use crate::limits::PATTERN_BYTES_MAX;
-use crate::time::{DatePattern, Zone};
+use crate::time::{DatePattern, DayPattern, Zone};
 use crate::value::{check_bytes, collect_bounded};
 use crate::{Context, Error, Expr, ExprKind, Failure, SqlType, Value};
 
@@ -26,6 +26,7 @@ pub struct Callable {
 enum Compiled {
     Regex(Arc<Finder>),
     Pattern(DatePattern),
+    DayPattern(DayPattern),
     Zone(Zone),
 }
 
@@ -35,6 +36,9 @@ impl Callable {
         let compiled = call.parameters.iter().zip(&call.arguments).map(|(parameter, argument)| {
             Ok(match (parameter.name, argument.as_literal().and_then(Value::as_str)) {
                 ("regex", Some(text)) => Some(Compiled::Regex(regex::compile(text).map_err(refusal(REGEX_HINT))?)),
+                ("pattern", Some(text)) if call.function.name == "PARSE_DATE" => {
+                    Some(Compiled::DayPattern(DayPattern::new(text).map_err(refusal(PATTERN_HINT))?))
+                }
                 ("pattern", Some(text)) => Some(Compiled::Pattern(DatePattern::new(text).map_err(refusal(PATTERN_HINT))?)),
                 // An unknown zone fails each row, as in ksqlDB.
                 (name, Some(text)) if name.ends_with("zone") => Zone::new(text).ok().map(Compiled::Zone),
@@ -185,6 +189,13 @@ impl<'a> Call<'a> {
         match self.compiled.get(index) {
             Some(Some(Compiled::Pattern(pattern))) => Ok(Cow::Borrowed(pattern)),
             _ => DatePattern::new(self.text(index)).map(Cow::Owned),
+        }
+    }
+
+    pub fn day_pattern(&self, index: usize) -> Result<Cow<'a, DayPattern>, Failure> {
+        match self.compiled.get(index) {
+            Some(Some(Compiled::DayPattern(pattern))) => Ok(Cow::Borrowed(pattern)),
+            _ => DayPattern::new(self.text(index)).map(Cow::Owned),
         }
     }
 

@@ -1,7 +1,7 @@
 //! The functions of dates, times and timestamps.
 
 use super::{Call, Function, Outcome, strict};
-use crate::time::{DAY_MS, day_of, time_of};
+use crate::time::{DAY_MS, Zone, day_of, time_of};
 use crate::{Failure, Value};
 
 const DATE_SHIFT: &str = "unit UNIT, count INT, date DATE -> DATE";
@@ -20,17 +20,20 @@ pub(super) const FUNCTIONS: &[Function] = &[
     strict("DATETOSTRING", "days INT, pattern STRING -> STRING", "Like FORMAT_DATE, from days since 1970.", format),
     strict("FORMAT_DATE", "date DATE, pattern STRING -> STRING", "Writes a date.", format),
     strict("FORMAT_TIME", "time TIME, pattern STRING -> STRING", "Writes a time.", format),
-    strict("FORMAT_TIMESTAMP", "time TIMESTAMP, pattern STRING, zone STRING? -> STRING", "Writes a timestamp.", format),
+    strict("FORMAT_TIMESTAMP", "time TIMESTAMP, pattern STRING, zone STRING? -> STRING", "Writes a timestamp.", |call| {
+        let zone = if call.values.len() > 2 { call.zone(2)? } else { Zone::GMT };
+        Ok(call.pattern(1)?.format(call.value(0), &zone)?.into())
+    }),
     strict("FROM_DAYS", "days INT -> DATE", "The date of days since 1970.", |call| Ok(Value::Date(call.whole(0) as i32))),
     strict("FROM_UNIXTIME", "ms BIGINT -> TIMESTAMP", "The timestamp of milliseconds since 1970.", |call| {
         Ok(Value::Timestamp(call.whole(0)))
     }),
-    strict("PARSE_DATE", "text STRING, pattern STRING -> DATE", "Reads a date that has no time of the day.", |call| {
-        match call.pattern(1)?.parse_local(call.text(0))? {
-            (days, 0) => Ok(Value::Date(days)),
-            _ => Err(Failure::is_not(call.text(0), "a date without a time")),
-        }
-    }),
+    strict(
+        "PARSE_DATE",
+        "text STRING, pattern STRING -> DATE",
+        "Reads a date leniently, as Java's SimpleDateFormat does.",
+        |call| call.day_pattern(1)?.parse(call.text(0)).map(Value::Date),
+    ),
     strict("PARSE_TIME", "text STRING, pattern STRING -> TIME", "Reads a time that has no date.", |call| {
         call.pattern(1)?.parse_time(call.text(0)).map(Value::Time)
     }),

@@ -1,10 +1,12 @@
 //! The functions of JSON in strings. They read one level at a time, so numbers keep their digits and members their order.
+//! As in ksqlDB, only the first value of a text counts.
 
 use std::collections::BTreeMap;
 
 use serde_json::value::RawValue;
 
 use super::{Call, Function, Outcome, lenient, strict};
+use crate::json_text::{Numbers, first_value, quote, rewrite};
 use crate::limits::DEPTH_MAX;
 use crate::value::{bounded_array, check_bytes};
 use crate::value_text::in_java_order;
@@ -12,7 +14,7 @@ use crate::{Failure, SqlType, Value, parse_decimal};
 
 pub(super) const FUNCTIONS: &[Function] = &[
     strict("EXTRACTJSONFIELD", "json STRING, path STRING -> STRING", "The value at a path such as '$.a.b[0]'.", extract),
-    lenient("IS_JSON_STRING", "text STRING -> BOOLEAN", "Whether the text is JSON. False for null.", |call| {
+    lenient("IS_JSON_STRING", "text STRING -> BOOLEAN", "Whether the text begins with JSON. False for null.", |call| {
         Ok(document(call.text(0)).is_ok().into())
     }),
     lenient(
@@ -34,7 +36,8 @@ pub(super) const FUNCTIONS: &[Function] = &[
         elements(call.text(0)).map_or(Ok(Value::Null), |all| bounded_array(all.into_iter().map(|json| compact(json).into())))
     }),
     strict("JSON_KEYS", "json STRING -> ARRAY<STRING>", "The names in an object.", |call| {
-        Ok(members(call.text(0)).map(|all| Value::array(all.into_iter().map(|(name, _)| name.into()))).into())
+        let json = first_value(call.text(0)).map(compact).unwrap_or_default();
+        Ok(members(&json).map(|all| Value::array(all.into_iter().map(|(name, _)| name.into()))).into())
     }),
     strict("JSON_RECORDS", "json STRING -> MAP<STRING, STRING>", "The members of an object.", |call| {
         Ok(members(call.text(0)).map(|all| Value::map(all.into_iter().map(|(name, json)| (name.into(), content(json))))).into())
@@ -46,15 +49,23 @@ pub(super) const FUNCTIONS: &[Function] = &[
 ];
 
 fn document(text: &str) -> Result<&str, Failure> {
-    serde_json::from_str(text).map(RawValue::get).map_err(|_| Failure::is_not(text, "JSON"))
+    first_value(text).ok_or_else(|| Failure::is_not(text, "JSON"))
 }
 
 fn elements(json: &str) -> Option<Vec<&str>> {
-    Some(serde_json::from_str::<Vec<&RawValue>>(json).ok()?.into_iter().map(RawValue::get).collect())
+    Some(
+        serde_json::Deserializer::from_str(json)
+            .into_iter::<Vec<&RawValue>>()
+            .next()?
+            .ok()?
+            .into_iter()
+            .map(RawValue::get)
+            .collect(),
+    )
 }
 
 fn members(json: &str) -> Option<Vec<(String, &str)>> {
-    let by_name: BTreeMap<String, &RawValue> = serde_json::from_str(json).ok()?;
+    let by_name: BTreeMap<String, &RawValue> = serde_json::Deserializer::from_str(json).into_iter().next()?.ok()?;
     let mut members = Vec::from_iter(by_name.into_iter().map(|(name, value)| (name, value.get())));
     // The values are slices of `json`, so their addresses give the order in the text.
     members.sort_by_key(|(_, value)| value.as_ptr());
@@ -67,13 +78,7 @@ fn content(json: &str) -> Value {
 }
 
 fn compact(json: &str) -> String {
-    let (mut is_in_string, mut is_escaped) = (false, false);
-    let kept = json.chars().filter(|letter| {
-        is_in_string ^= *letter == '"' && !is_escaped;
-        is_escaped = *letter == '\\' && !is_escaped;
-        is_in_string || !letter.is_ascii_whitespace()
-    });
-    kept.collect()
+    rewrite(json, Numbers::Scientific)
 }
 
 fn equals(json: &str, value: &Value) -> bool {
@@ -115,12 +120,13 @@ fn path(text: &str) -> Option<Vec<&str>> {
 
 fn concat(call: &mut Call) -> Outcome {
     let documents: Vec<&str> = call.values.iter().filter_map(Value::as_str).map(document).collect::<Result<_, _>>()?;
-    if !documents.iter().all(|json| json.starts_with('{')) {
-        return Ok(array(documents.into_iter().flat_map(|json| elements(json).unwrap_or(vec![json])).map(compact)).into());
-    }
-    let merged =
-        Value::map(documents.into_iter().filter_map(members).flatten().map(|(name, json)| (name.into(), compact(json).into())));
-    Ok(object(merged.as_map().into_iter().flatten().map(|(name, json)| (name.to_string(), json.to_string()))).into())
+    let (open, close) = if documents.iter().all(|json| json.starts_with('{')) { ('{', '}') } else { ('[', ']') };
+    let parts = documents.iter().map(|json| json.strip_prefix(open).and_then(|rest| rest.strip_suffix(close)).unwrap_or(json));
+    let joined = match documents[..] {
+        [only] => only.to_owned(),
+        _ => format!("{open}{}{close}", Vec::from_iter(parts.filter(|part| !part.trim().is_empty())).join(",")),
+    };
+    Ok(rewrite(&joined, Numbers::Plain).into())
 }
 
 fn to_json(value: &Value, sql_type: &SqlType) -> String {
@@ -140,7 +146,9 @@ fn to_json(value: &Value, sql_type: &SqlType) -> String {
 }
 
 fn string(text: String) -> String {
-    serde_json::Value::String(text).to_string()
+    let mut json = String::with_capacity(text.len() + 2);
+    quote(&text, &mut json);
+    json
 }
 
 fn array(elements: impl Iterator<Item = String>) -> String {

@@ -80,7 +80,7 @@ fn long_work_fails() {
     let pattern = "-".repeat(PATTERN_BYTES_MAX + 1);
     check(&format!("REGEXP_EXTRACT('{pattern}', city)"), "refused: more than");
     check(&format!("PARSE_DATE(city, '{pattern}')"), "refused: more than");
-    check(&format!("PARSE_DATE(city, '{}')", "[".repeat(NESTING_MAX + 1)), "refused: levels");
+    check(&format!("PARSE_TIMESTAMP(city, '{}')", "[".repeat(NESTING_MAX + 1)), "refused: levels");
 }
 
 #[test]

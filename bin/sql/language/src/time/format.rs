@@ -5,7 +5,8 @@ use std::fmt::Write;
 use jiff::civil::Date;
 
 use super::pattern::{Item, is_of_time};
-use super::{DAY_MS, DatePattern, Zone, calendar};
+use super::zone::offset_text;
+use super::{DAY_MS, DatePattern, EPOCH_JULIAN_DAY, Zone, calendar, month_start};
 use crate::{Failure, Value};
 
 /// The parts that a value has.
@@ -41,7 +42,16 @@ impl Moment<'_> {
         for item in items {
             match item {
                 Item::Literal(letter) => text.push(*letter),
-                Item::Number(letter, count) => write!(text, "{:0count$}", self.number(*letter, *count)?).ok()?,
+                Item::Number(letter, count) => {
+                    let number = self.number(*letter, *count)?;
+                    let is_long_year = matches!(letter, 'y' | 'u' | 'Y') && *count >= 4 && number >= 10i64.pow(*count as u32);
+                    text.extend((number < 0).then_some('-').or(is_long_year.then_some('+')));
+                    write!(text, "{:0count$}", number.abs()).ok()?;
+                }
+                Item::Padded(width, item) => {
+                    let field = self.write(std::slice::from_ref(&**item)).filter(|field| field.chars().count() <= *width)?;
+                    write!(text, "{field:>width$}").ok()?;
+                }
                 Item::Name(letter, names) => text += names.get(self.number(*letter, 1)? as usize - 1)?,
                 Item::Zone(letter, count) => text += &self.zone(*letter, *count)?,
                 Item::Optional(items) => text.extend(self.write(items)),
@@ -61,19 +71,22 @@ impl Moment<'_> {
 
     fn zone(&self, letter: char, count: usize) -> Option<String> {
         let (utc_ms, zone) = self.instant?;
-        let offset = (zone.to_local(utc_ms) - utc_ms) / 60_000;
-        let (sign, hours, minutes) = (if offset < 0 { '-' } else { '+' }, offset.abs() / 60, offset.abs() % 60);
-        let full = format!("{sign}{hours:02}:{minutes:02}");
+        let seconds = zone.offset_seconds(utc_ms);
+        // Up to three letters leave out the seconds.
+        let offset = offset_text(if count <= 3 && letter != 'O' { seconds - seconds % 60 } else { seconds });
         Some(match (letter, count) {
-            ('V', _) | ('z', 4) => zone.name().map_or(full, str::to_owned),
-            ('z', _) => zone.abbreviation(utc_ms).unwrap_or(full),
-            ('O', _) if offset == 0 => "GMT".to_owned(),
-            ('O', 1) => format!("GMT{sign}{hours}:{minutes:02}").replace(":00", ""),
-            ('O', _) => format!("GMT{full}"),
-            ('X', _) if offset == 0 => "Z".to_owned(),
-            (_, 1) if minutes == 0 => format!("{sign}{hours:02}"),
-            (_, 3 | 5) => full,
-            _ => full.replace(':', ""),
+            ('V', _) => zone.id(),
+            ('z' | 'v', _) => zone.name(utc_ms, letter == 'v', count == 4),
+            ('O', _) if seconds == 0 => "GMT".to_owned(),
+            ('O', 1) => {
+                let short = offset.strip_suffix(":00").unwrap_or(&offset);
+                format!("GMT{}{}", &short[..1], short[1..].strip_prefix('0').unwrap_or(&short[1..]))
+            }
+            ('O', _) => format!("GMT{offset}"),
+            ('X', _) if offset == "+00:00" => "Z".to_owned(),
+            (_, 1) => offset.strip_suffix(":00").unwrap_or(&offset).replace(':', ""),
+            (_, 3 | 5) => offset,
+            _ => offset.replace(':', ""),
         })
     }
 }
@@ -110,6 +123,7 @@ pub(super) fn date_field(letter: char, (year, date): (i64, Date)) -> i64 {
         'M' => date.month().into(),
         'D' => date.day_of_year().into(),
         'e' => weekday(),
+        'g' => month_start(year, date.month().into()) + i64::from(date.day()) - 1 + EPOCH_JULIAN_DAY,
         _ => date.day().into(),
     }
 }

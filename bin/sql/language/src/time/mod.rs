@@ -1,19 +1,24 @@
 //! Dates, times and timestamps as text. The time zones are built in and the default is UTC, so every server computes the same.
 
+mod day_pattern;
 mod format;
 mod parse;
 mod pattern;
 mod zone;
+mod zone_names;
 
 use jiff::SignedDuration;
 use jiff::civil::{Date, Time};
 
+pub(crate) use day_pattern::DayPattern;
 pub use pattern::DatePattern;
 pub(crate) use zone::Zone;
 
 use crate::Failure;
 
 pub(crate) const DAY_MS: i64 = 24 * 60 * 60 * 1000;
+/// The modified Julian day of 1970-01-01.
+const EPOCH_JULIAN_DAY: i64 = 40_587;
 const EPOCH: Date = Date::constant(1970, 1, 1);
 /// The calendar and its weekdays repeat after 400 years.
 const CYCLE_DAYS: i64 = 146_097;
@@ -73,6 +78,12 @@ fn calendar(days: i64) -> (i64, Date) {
 
 fn days_of(date: Date) -> i32 {
     (date.duration_since(EPOCH).as_hours() / 24) as i32
+}
+
+/// The days of the first of a month. A month beyond 1 to 12 belongs to another year.
+fn month_start(year: i64, month: i64) -> i64 {
+    let (year, month) = (year + (month - 1).div_euclid(12), (month - 1).rem_euclid(12) + 1);
+    i64::from(days_of(Date::constant(year.rem_euclid(400) as i16, month as i8, 1))) + year.div_euclid(400) * CYCLE_DAYS
 }
 
 fn date_text(days: i64) -> String {

@@ -6,33 +6,20 @@ use jiff::civil::Date;
 
 use super::format::date_field;
 use super::pattern::{Item, is_of_time};
-use super::{DAY_MS, DatePattern, Zone, days_of, time_of};
+use super::{CYCLE_DAYS, DAY_MS, DatePattern, EPOCH_JULIAN_DAY, Zone, days_of, time_of};
 use crate::Failure;
 use crate::error::excerpt;
 
-/// As in Java, an abbreviation names a region, and the date decides about summer time.
-const ABBREVIATIONS: [(&str, &str); 14] = [
-    ("PST PDT", "America/Los_Angeles"),
-    ("MST MDT", "America/Denver"),
-    ("CST CDT", "America/Chicago"),
-    ("EST EDT", "America/New_York"),
-    ("AKST AKDT", "America/Anchorage"),
-    ("BST", "Europe/London"),
-    ("WEST", "Europe/Lisbon"),
-    ("CEST", "Europe/Paris"),
-    ("EEST", "Europe/Athens"),
-    ("MSK", "Europe/Moscow"),
-    ("JST", "Asia/Tokyo"),
-    ("KST", "Asia/Seoul"),
-    ("AEST AEDT", "Australia/Sydney"),
-    ("NZST NZDT", "Pacific/Auckland"),
-];
+/// The last year of Java.
+const YEAR_MAX: i64 = 999_999_999;
 
 #[derive(Clone)]
 struct Reader<'a> {
     rest: &'a str,
     fields: Vec<(char, i64)>,
     zone: Option<Zone>,
+    /// It wins over the zone.
+    offset: Option<Zone>,
 }
 
 impl DatePattern {
@@ -43,13 +30,16 @@ impl DatePattern {
 
     pub(crate) fn parse(&self, text: &str, zone: &Zone) -> Result<i64, Failure> {
         self.read(text, |found| {
-            Some(found.zone.as_ref().unwrap_or(zone).to_utc(i64::from(found.days()?) * DAY_MS + found.time_ms()?))
+            let zone = found.offset.as_ref().or(found.zone.as_ref()).unwrap_or(zone);
+            // Without a date, 24:00 has no next day.
+            let ms = found.time_ms().map(|ms| if found.get('y').is_some() { ms } else { ms % DAY_MS })?;
+            Some(zone.to_utc(i64::from(found.days()?) * DAY_MS + ms))
         })
     }
 
-    /// The day and the time of the day, as they are written.
+    /// The day and the time of the day, as they are written. 24:00 is the start of the next day.
     pub(crate) fn parse_local(&self, text: &str) -> Result<(i32, i64), Failure> {
-        self.read(text, |found| found.days().zip(found.time_ms()))
+        self.read(text, |found| found.days().zip(found.time_ms()).map(|(days, ms)| (days + i32::from(ms == DAY_MS), ms % DAY_MS)))
     }
 
     pub(crate) fn parse_time(&self, text: &str) -> Result<i32, Failure> {
@@ -57,7 +47,7 @@ impl DatePattern {
     }
 
     fn read<T>(&self, text: &str, resolve: impl Fn(&Reader) -> Option<T>) -> Result<T, Failure> {
-        let mut reader = Reader { rest: text, fields: Vec::with_capacity(8), zone: None };
+        let mut reader = Reader { rest: text, fields: Vec::with_capacity(8), zone: None, offset: None };
         let value = reader.items(&self.items).filter(|()| reader.rest.is_empty()).and_then(|()| resolve(&reader));
         value.ok_or_else(|| Failure::is_not(text, &format!("valid for the pattern '{}'", excerpt(self.as_str()))))
     }
@@ -68,7 +58,7 @@ fn widths(item: &Item) -> Option<(usize, usize)> {
     match *item {
         Item::Number('D', 2) => Some((2, 3)),
         Item::Number('y' | 'u' | 'Y', count @ (2 | 4..)) | Item::Number('S' | 'e' | 'W', count) => Some((count, count)),
-        Item::Number('y' | 'u' | 'Y' | 'A' | 'n' | 'N', count) | Item::Number(_, count @ 1) => Some((count, 18)),
+        Item::Number('y' | 'u' | 'Y' | 'A' | 'n' | 'N' | 'g', count) | Item::Number(_, count @ 1) => Some((count, 18)),
         Item::Number(_, count) => Some((count, count)),
         _ => None,
     }
@@ -79,17 +69,27 @@ impl<'a> Reader<'a> {
         for (index, item) in items.iter().enumerate() {
             match item {
                 Item::Literal(letter) => self.eat(letter.encode_utf8(&mut [0; 4]))?,
-                Item::Number(letter, count) => match (letter, self.digits(item, &items[index + 1..])?) {
+                Item::Number(letter, count) => match (letter, self.number(item, &items[index + 1..])?) {
                     ('y' | 'u' | 'Y', year) => self.set('y', if *count == 2 { 2000 + year } else { year })?,
                     ('S', fraction) => self.set('n', fraction * 10i64.pow(9 - *count as u32))?,
                     (_, value) => self.set(*letter, value)?,
                 },
                 Item::Name(letter, names) => {
-                    let index = names.iter().position(|name| self.eat(name).is_some())?;
-                    self.set(*letter, index as i64 + 1)?;
+                    let number = self.name(*letter, names)?;
+                    self.set(*letter, number)?;
                 }
-                Item::Zone('X' | 'x', _) => self.zone = Some(self.offset()?),
-                Item::Zone(..) => self.zone = Some(self.zone_name()?),
+                Item::Zone(letter, _) => {
+                    let (zone, rest) =
+                        if matches!(letter, 'X' | 'x') { Zone::read_offset(self.rest) } else { Zone::read(self.rest) }?;
+                    let place = if matches!(letter, 'X' | 'x' | 'O') { &mut self.offset } else { &mut self.zone };
+                    (*place, self.rest) = (Some(zone), rest);
+                }
+                Item::Padded(width, item) => {
+                    let (field, after) = self.rest.split_at_checked(*width)?;
+                    self.rest = field.trim_start_matches(' ');
+                    self.items(std::slice::from_ref(&**item)).filter(|()| self.rest.is_empty())?;
+                    self.rest = after;
+                }
                 Item::Optional(items) => {
                     let before = self.clone();
                     if self.items(items).is_none() {
@@ -112,24 +112,31 @@ impl<'a> Reader<'a> {
         Some(taken)
     }
 
-    /// A field of varying width leaves the digits that the fields right after it need, as in `Hmm`.
-    fn digits(&mut self, item: &Item, following: &[Item]) -> Option<i64> {
+    /// A year can have a sign, which lets it have more digits than the pattern has letters.
+    fn number(&mut self, item: &Item, following: &[Item]) -> Option<i64> {
         let (fewest, most) = widths(item)?;
+        match item {
+            Item::Number('u' | 'Y' | 'g', 1 | 3..) if self.eat("-").is_some() => {
+                self.digits(fewest, 18, following).map(|size| -size)
+            }
+            Item::Number('y' | 'u' | 'Y', 4..) if self.eat("+").is_some() => self.digits(fewest + 1, 18, following),
+            _ => self.digits(fewest, most, following),
+        }
+    }
+
+    /// A field of varying width leaves the digits that the fields right after it need, as in `Hmm`.
+    fn digits(&mut self, fewest: usize, most: usize, following: &[Item]) -> Option<i64> {
         let reserved: usize = following.iter().take(8).map_while(widths).map(|(fewest, _)| fewest).sum();
         let available = self.rest.bytes().take(most + reserved).take_while(u8::is_ascii_digit).count();
         self.take(available.checked_sub(reserved).filter(|width| *width >= fewest)?)?.parse().ok()
     }
 
-    fn offset(&mut self) -> Option<Zone> {
-        let digits = self.rest.bytes().skip(1).take(8).take_while(|byte| byte.is_ascii_digit() || *byte == b':').count();
-        Zone::fixed(self.take(if self.rest.starts_with(['+', '-']) { 1 + digits } else { 1 })?)
-    }
-
-    fn zone_name(&mut self) -> Option<Zone> {
-        let is_in_name = |byte: &u8| byte.is_ascii_alphanumeric() || b"/_+-:".contains(byte);
-        let name = self.take(self.rest.bytes().take(64).take_while(is_in_name).count())?;
-        let known = ABBREVIATIONS.iter().find(|(short, _)| short.split(' ').any(|short| short.eq_ignore_ascii_case(name)));
-        Zone::new(known.map_or(name, |(_, region)| region)).ok()
+    /// The number of a name. ksqlDB's root locale has three letters for a long name too, and other names for the eras.
+    fn name(&mut self, letter: char, names: &[&str]) -> Option<i64> {
+        let eras = if letter == 'G' { &["BCE", "CE"][..] } else { &[] };
+        let index = [eras, names].iter().find_map(|names| names.iter().position(|name| self.eat(name).is_some()));
+        let short = || names.iter().position(|name| name.get(..3).is_some_and(|short| self.eat(short).is_some()));
+        Some(index.or_else(short)? as i64 + 1)
     }
 
     /// A field may appear twice, with one value.
@@ -151,6 +158,16 @@ impl<'a> Reader<'a> {
 
     fn days(&self) -> Option<i32> {
         let year = self.get('y').map_or(1970, |year| if self.get('G') == Some(1) { 1 - year } else { year });
+        let year = Some(year).filter(|year| year.abs() <= YEAR_MAX)?;
+        let days = match self.get('g') {
+            Some(day) => day - EPOCH_JULIAN_DAY,
+            None => i64::from(self.days_in(year.rem_euclid(400))?) + year.div_euclid(400) * CYCLE_DAYS,
+        };
+        i32::try_from(days).ok().filter(|days| *days < i32::MAX)
+    }
+
+    /// The days if the year were this one, which the library knows.
+    fn days_in(&self, year: i64) -> Option<i32> {
         let month = if self.get('M').is_some() { self.within('M', 1..=12)? } else { self.within('Q', 1..=4)? * 3 - 2 };
         let first = Date::new(year.try_into().ok()?, month as i8, 1).ok()?;
         if let Some(day) = self.get('D') {

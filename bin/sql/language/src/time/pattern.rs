@@ -7,6 +7,9 @@ use crate::Failure;
 use crate::error::excerpt;
 use crate::limits::{NESTING_MAX, PATTERN_BYTES_MAX};
 
+pub(super) const MONTHS: &str = "January,February,March,April,May,June,July,August,September,October,November,December";
+pub(super) const WEEKDAYS: &str = "Sunday,Monday,Tuesday,Wednesday,Thursday,Friday,Saturday";
+
 /// A compiled pattern such as `yyyy-MM-dd'T'HH:mm:ssX`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DatePattern {
@@ -22,6 +25,8 @@ pub(super) enum Item {
     /// A field whose values from 1 have these names.
     Name(char, Vec<&'static str>),
     Zone(char, usize),
+    /// A field with spaces before it, up to this width.
+    Padded(usize, Box<Item>),
     /// A part in square brackets.
     Optional(Vec<Item>),
 }
@@ -54,14 +59,23 @@ fn items(rest: &mut Peekable<Chars>, nesting: usize) -> Result<Vec<Item>, String
             '[' => found.push(Item::Optional(items(rest, nesting + 1)?)),
             ']' if nesting > 0 => break,
             'a'..='z' | 'A'..='Z' | ']' | '{' | '}' | '#' => {
-                let count = 1 + std::iter::from_fn(|| rest.next_if_eq(&letter)).count();
+                let count = run(letter, rest);
                 let unknown = || format!("the unknown field {}", excerpt(&letter.to_string().repeat(count)));
-                found.push(field(letter, count).ok_or_else(unknown)?);
+                let item = match letter {
+                    'p' => rest.next().and_then(|next| field(next, run(next, rest))).map(|item| Item::Padded(count, item.into())),
+                    _ => field(letter, count),
+                };
+                found.push(item.ok_or_else(unknown)?);
             }
             _ => found.push(Item::Literal(letter)),
         }
     }
     if is_quoted { Err("a quote without an end".to_owned()) } else { Ok(found) }
+}
+
+/// How often a letter stands in a row, with the one just read.
+pub(super) fn run(letter: char, rest: &mut Peekable<Chars>) -> usize {
+    1 + std::iter::from_fn(|| rest.next_if_eq(&letter)).count()
 }
 
 fn field(letter: char, count: usize) -> Option<Item> {
@@ -74,10 +88,11 @@ fn field(letter: char, count: usize) -> Option<Item> {
         Item::Name(letter, names.split(',').map(|name| name.get(..length).unwrap_or(name)).collect())
     };
     Some(match (letter, count) {
-        ('M' | 'L', 3..=5) => names('M', "January,February,March,April,May,June,July,August,September,October,November,December"),
-        ('E', ..=5) | ('e' | 'c', 3..=5) => names('e', "Sunday,Monday,Tuesday,Wednesday,Thursday,Friday,Saturday"),
+        ('M' | 'L', 3..=5) => names('M', MONTHS),
+        ('E', ..=5) | ('e' | 'c', 3..=5) => names('e', WEEKDAYS),
         ('Q' | 'q', 3) => names('Q', "Q1,Q2,Q3,Q4"),
         ('Q' | 'q', 4) => names('Q', "1st quarter,2nd quarter,3rd quarter,4th quarter"),
+        ('Q' | 'q', 5) => names('Q', "1,2,3,4"),
         ('G', 4) => names('G', "Before Christ,Anno Domini"),
         ('G', ..=5) => names('G', "BC,AD"),
         ('a', 1) => names('a', "AM,PM"),
@@ -88,11 +103,11 @@ fn field(letter: char, count: usize) -> Option<Item> {
         | ('W' | 'F', 1)
         | ('D', ..=3)
         | ('S', ..=9)
-        | ('y' | 'u' | 'Y' | 'A' | 'n' | 'N', ..=18) => Item::Number(letter, count),
+        | ('y' | 'u' | 'Y' | 'A' | 'n' | 'N' | 'g', ..=18) => Item::Number(letter, count),
         ('Z', ..=3) => Item::Zone('x', 2),
         ('Z', 4) => Item::Zone('O', 4),
         ('Z', 5) => Item::Zone('X', 5),
-        ('V', 2) | ('z', ..=4) | ('O', 1 | 4) | ('X' | 'x', ..=5) => Item::Zone(letter, count),
+        ('V', 2) | ('z', ..=4) | ('O' | 'v', 1 | 4) | ('X' | 'x', ..=5) => Item::Zone(letter, count),
         _ => return None,
     })
 }
