@@ -101,6 +101,10 @@ fn all_that_ottla_makes_for_itself_is_marked_and_guarded_and_gets_no_advice() {
         is_refused_by_console("DELETE", format!("/api/groups/{name}"), json!({ "confirm": name }));
         is_refused_by_console("POST", format!("/api/groups/{name}/reset"), json!({ "confirm": name, "to": "earliest" }));
     }
+    let export = || {
+        broker.print(&words("kafka-consumer-groups --reset-offsets --all-groups --all-topics --to-current --dry-run --export"))
+    };
+    eventually(true, || export().contains("CTAS_TOTALS") && !export().contains("is internal"));
 
     broker.print(&["config", "set", "--topic", COMMAND_TOPIC, "retention.ms=-1", "min.insync.replicas=1"]);
     drop(server);

@@ -275,8 +275,11 @@ impl ConsumerGroups {
         // All plans come before the first commit, so that a mistake changes no group.
         let mut plans = Vec::new();
         for group in groups {
-            if let Err(why) = internal::check_group(group) {
-                print(&format!("\nError: {}\n", Exception::internal(&why, "group reset").sentence))?;
+            // A dry run with --export is a backup of the offsets, and must have all groups.
+            if self.execute
+                && let Err(why) = internal::check_group(group)
+            {
+                eprintln!("Error: {}", Exception::internal(&why, "group reset").sentence);
                 continue;
             }
             let state = match client.group(group) {
