@@ -40,6 +40,19 @@ async function liveRows(tab, produce) {
   await until('the end of the query in the server', async () => !(await tab.text('[aria-label=Queries]')).includes('PUSH'));
 }
 
+async function internalGroups(tab) {
+  await tab.visit('groups');
+  await tab.sees('No consumer groups yet');
+  await tab.tick('Show internal groups');
+  await tab.sees(/_ottla-sql-default_-commands\s*Internal/);
+  await tab.visit('groups/_ottla-sql-default_-commands');
+  await tab.sees('This group is internal: it has the servers');
+  assert.doesNotMatch(await tab.text(), /Delete group|Reset offsets/);
+  await tab.visit('topics/_ottla-sql-default_-commands/settings');
+  await tab.sees('This topic is internal: it has all streams');
+  assert.doesNotMatch(await tab.text(), /Delete topic/);
+}
+
 async function controls(tab, produce) {
   const [id] = (await tab.text('[aria-label=Queries]')).match(/CTAS_\w+/);
   await tab.follow(id);
@@ -95,7 +108,7 @@ async function withoutLogins({ base, bootstrap }) {
     await tab.visit('sql');
     await tab.sees('No streams or tables yet');
   });
-  for (const step of [liveRows, controls, mistakesAndLimits, hostileText]) await step(tab, produce);
+  for (const step of [liveRows, controls, mistakesAndLimits, hostileText, internalGroups]) await step(tab, produce);
 }
 
 async function readOnly({ base, sqlServer }) {
