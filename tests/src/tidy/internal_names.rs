@@ -25,12 +25,13 @@ pub const OTHER_LITERALS: &[(&str, &str)] = &[
 ];
 
 /// Calls that create a topic, a group or a transactional id.
-const CREATIONS: [&str; 8] = [
+const CREATIONS: [&str; 9] = [
     ".create_topic(",
     "CreateTopicsRequest {",
     ".create_if_missing(",
     "Transactional {",
-    "Member::new(",
+    "ClassicMember::new(",
+    "ConsumerMember::new(",
     "ShareConsumer::new(",
     "Committer::OUTSIDE",
     "OffsetCommitRequest {",
