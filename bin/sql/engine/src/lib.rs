@@ -5,6 +5,7 @@
 //! | `catalog`, `source`, `command` | streams, tables, types and queries, and the stored commands that change them |
 //! | `statement` | checks a statement, and lists the topics and schemas that it needs |
 //! | `select`, `plan` | turns a `SELECT` into a tree of typed steps |
+//! | `properties` | what `SET` accepts |
 //! | `run` | takes records through those steps |
 //! | `incident` | the rows that a query skips or can't compute |
 //! | `state` | the key-value interface, and the bytes behind it |
@@ -22,6 +23,8 @@ pub mod incident;
 mod insert;
 pub mod limits;
 mod plan;
+#[doc(hidden)]
+pub mod properties;
 mod pull;
 mod record;
 mod run;

@@ -5,6 +5,7 @@
 use crate::fault::Fault;
 use crate::limits::LOG_BYTES_MAX;
 use crate::running::{Options, Running, Stored};
+use ottla_sql_engine::properties;
 use ottla_sql_engine::{Catalog, Change, Facts, Failure, PersistentQuery, Planned, Properties, Source, TopicFacts};
 use ottla_sql_formats::{MemoryRegistry, Registry};
 use ottla_sql_language::Error;
@@ -123,9 +124,12 @@ impl Sandbox {
     /// Executes a statement. Queries read nothing before [`Sandbox::run_queries`].
     pub fn execute(&mut self, statement: &Statement) -> Result<(), Fault> {
         if let StatementKind::Set { name, value } = &statement.kind {
-            self.properties.insert(name.node.clone(), value.clone());
+            // A test has no server, and so nothing to refuse there.
+            if !properties::is_of_server(name) {
+                properties::set(&mut self.properties, name, value).map_err(|why| name.error(why + "."))?;
+            }
         } else if let StatementKind::Unset(name) = &statement.kind {
-            self.properties.remove(&name.node);
+            properties::unset(&mut self.properties, name);
         } else if !matches!(statement.kind, StatementKind::Define { .. } | StatementKind::Undefine(_)) {
             return self.plan_and_apply(statement);
         }
@@ -242,5 +246,23 @@ fn stopped(query: &PersistentQuery, failure: Failure) -> Fault {
         }
         Failure::Unavailable(reason) => Fault::Unusable(reason),
         Failure::State(error) => Fault::Unusable(error.0),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_script_sets_properties_as_on_a_server() {
+        let mut sandbox = Sandbox::new(Options { now_ms: 0, rebuilds_state: false });
+        let mut set = |name: &str, value: &str| {
+            let statement = ottla_sql_language::parse_statement(&format!("SET '{name}'='{value}';")).unwrap();
+            sandbox.execute(&statement).is_ok()
+        };
+        assert!(set("ksql.create.or.replace.enabled", "true") && set("ksql.service.id", "a"));
+        assert!(!set("ksql.cast.strings.preserve.nulls", "false") && !set("auto.ofset.reset", "latest"));
+        assert!(set("ksql.streams.consumer.auto.offset.reset", "Latest"));
+        assert_eq!(sandbox.properties, [("auto.offset.reset".to_owned(), "latest".to_owned())].into());
     }
 }

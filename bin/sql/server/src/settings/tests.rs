@@ -67,3 +67,17 @@ fn a_request_sets_no_address_and_no_login() {
     assert_eq!(set("consumer.isolation.level", "READ_COMMITTED"), Ok(()));
     assert_eq!(set("processing.guarantee", "exactly_once_v2"), Ok(()));
 }
+
+#[test]
+fn a_property_of_ksqldb_passes_in_a_request_and_gets_a_warning_in_the_settings() {
+    let set = |name: &str, value: u128| properties::set(&mut Properties::new(), name, &value.to_string());
+    assert_eq!(set("ksql.query.push.v2.max.catchup.consumers", 1), Ok(()));
+    let settings = read("ksql.create.or.replace.enabled=false\nksql.udfs.enabled=true", &[], &[]).expect("it starts");
+    assert_eq!(settings.warnings.len(), 2);
+    for (name, most) in [
+        (properties::COMMIT_INTERVAL, ottla_sql_runtime::limits::COMMIT_INTERVAL_MS_MAX.into()),
+        (properties::ASSERT_TOPIC_TIMEOUT, crate::limits::SQL_ASSERT_MAX.as_millis()),
+    ] {
+        assert!(set(name, most).is_ok() && set(name, most + 1).is_err(), "{name}");
+    }
+}

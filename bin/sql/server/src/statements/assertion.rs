@@ -3,6 +3,7 @@
 use super::Session;
 use crate::error::{ApiError, Code};
 use crate::limits::SQL_ASSERT_MAX;
+use crate::settings::properties::{self, ASSERT_SCHEMA_TIMEOUT, ASSERT_TOPIC_TIMEOUT};
 use crate::threads::poll_until;
 use ottla_client::topics::Topic;
 use ottla_sql_formats::Registry;
@@ -11,14 +12,13 @@ use ottla_sql_language::ast::{Assertion, Property};
 use serde_json::{Value, json};
 use std::time::Duration;
 
-/// ksqlDB's default.
-const TIMEOUT: Duration = Duration::from_secs(1);
-
 pub fn check(session: &Session, assertion: &Assertion) -> Result<Value, ApiError> {
+    let default = |name| properties::get(&session.properties(), name).parse().ok();
     match assertion {
         Assertion::Topic { exists, topic, properties, timeout_ms } => {
             let wrong = if *exists { "does not exist, or has other properties" } else { "exists" };
-            wait(session, *timeout_ms, &format!("The topic {topic} {wrong}."), || match session.user.topic(topic)? {
+            let timeout_ms = timeout_ms.or(default(ASSERT_TOPIC_TIMEOUT));
+            wait(session, timeout_ms, &format!("The topic {topic} {wrong}."), || match session.user.topic(topic)? {
                 Some(found) => Ok(*exists && has_all(&found, properties)?),
                 None => Ok(!exists),
             })?;
@@ -26,7 +26,8 @@ pub fn check(session: &Session, assertion: &Assertion) -> Result<Value, ApiError
         }
         Assertion::Schema { exists, subject, id, timeout_ms } => {
             let wrong = if *exists { "The schema does not exist." } else { "The schema exists." };
-            wait(session, *timeout_ms, wrong, || Ok(has_schema(session, subject.as_deref(), *id)? == *exists))?;
+            let timeout_ms = timeout_ms.or(default(ASSERT_SCHEMA_TIMEOUT));
+            wait(session, timeout_ms, wrong, || Ok(has_schema(session, subject.as_deref(), *id)? == *exists))?;
             Ok(json!({ "@type": "assert_schema", "subject": subject, "id": id, "exists": exists }))
         }
         Assertion::Values(_) | Assertion::Tombstone(_) | Assertion::Source(_) => Err(only_for_tests()),
@@ -43,7 +44,7 @@ fn wait(
     wrong: &str,
     holds: impl FnMut() -> Result<bool, ApiError>,
 ) -> Result<(), ApiError> {
-    let time = timeout_ms.map_or(TIMEOUT, |ms| Duration::from_millis(ms.unsigned_abs()));
+    let time = Duration::from_millis(timeout_ms.map_or(0, i64::unsigned_abs));
     if time > SQL_ASSERT_MAX {
         return Err(Code::BadStatement.error(format!("TIMEOUT may be at most {} SECONDS.", SQL_ASSERT_MAX.as_secs())));
     }
