@@ -132,10 +132,10 @@ impl Outlet {
             if item.len() > SQL_PIECE_BYTES_MAX && !self.is_acknowledging && memory::settle().is_err() {
                 return;
             }
-            self.begin();
             if self.is_over() {
                 return;
             }
+            self.begin();
             let [before, after] = self.surround();
             if item.len() > SQL_PIECE_BYTES_MAX {
                 self.write(&[&std::mem::take(&mut bytes), before, item, after]);
