@@ -36,3 +36,29 @@ fn a_server_that_hangs_leaves_threads_for_the_other_pages() {
         console.get("/api/topics").ok();
     });
 }
+
+#[test]
+fn large_answers_pass_and_an_error_behind_them_tells_what_has_run() {
+    let url = format!("http://127.0.0.1:{}", free_port());
+    let (broker, console) = Broker::with_console("sql-console-large", &format!("ottla.console.sql.url={url}"));
+    let server = Server::start(&broker, "first", &["--listen", &url]);
+    let name = "A".repeat(100_000);
+    server.api.run(&format!(
+        "CREATE TYPE t AS STRUCT<{name} INT>;
+         CREATE STREAM s (a t, b t, c t, v STRING) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=1);"
+    ));
+    assert_eq!(console.get("/api/sql").ok()["streams"][0]["name"], "S");
+    assert_eq!(console.get("/api/sql/sources/S").ok()["fields"][2]["schema"]["fields"][0]["name"], name);
+    let run = |count| {
+        let sql = format!("INSERT INTO s (v) VALUES ('x'); {}", "SHOW VARIABLES;".repeat(count));
+        console.post("/api/sql/statements", &json!({ "sql": sql, "variables": { "a": "x".repeat(1_000_000) } }))
+    };
+    assert_eq!(run(17).ok()["results"].as_array().map(Vec::len), Some(17));
+    let error = run(18).json();
+    assert!(
+        error["message"].as_str().is_some_and(|why| why.ends_with("18 statements of the request have taken effect.")),
+        "{error}"
+    );
+    let rows = console.post("/api/sql/rows", &json!({ "sql": "SELECT RPAD(v, 300000, v) FROM s;" })).events();
+    assert_eq!(Vec::from_iter(rows.iter().map(|(name, _)| name)), ["columns", "row", "row", "end"]);
+}

@@ -14,11 +14,13 @@ use crate::login::Login;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
-use std::io::Read;
+use std::io::{BufReader, Read};
 use std::time::Duration;
 
 /// Bytes of an answer, and of one row of a query.
 pub const ANSWER_BYTES_MAX: usize = 16 << 20;
+/// Bytes of an error. It has the answers to all earlier statements.
+const ERROR_BYTES_MAX: u64 = 4 * ANSWER_BYTES_MAX as u64;
 const MEDIA_TYPE: &str = "application/vnd.ksql.v1+json";
 
 /// A client of one server. Cheap to clone.
@@ -36,6 +38,12 @@ pub struct SqlFailure {
     pub status: Option<u16>,
     /// Sentences, which may have any character. For a wrong statement they begin with `line L:C: `.
     pub message: String,
+}
+
+/// The part of an error that the client keeps.
+#[derive(serde::Deserialize)]
+struct ErrorAnswer {
+    message: String,
 }
 
 impl SqlClient {
@@ -90,6 +98,12 @@ impl SqlClient {
         self.open("POST", "/query", &body.to_string(), duration).map(Rows::new)
     }
 
+    /// As [`SqlClient::post`], but leaves the answer to the caller, whatever its size.
+    #[doc(hidden)]
+    pub fn post_unread(&self, path: &str, body: &Value, patience: Duration) -> Result<impl Read + Send + use<>, SqlFailure> {
+        self.open("POST", path, &body.to_string(), patience)
+    }
+
     /// The body of an answer with the status 200.
     fn open(&self, method: &str, path: &str, body: &str, patience: Duration) -> Result<impl Read + Send + use<>, SqlFailure> {
         let mut headers = vec![("Accept", MEDIA_TYPE), ("Content-Type", MEDIA_TYPE)];
@@ -101,7 +115,8 @@ impl SqlClient {
         if status == 200 {
             return Ok(answer);
         }
-        let message = self.read_json(answer).ok().and_then(|error| error["message"].as_str().map(str::to_owned));
+        let error = serde_json::from_reader(BufReader::new(answer.take(ERROR_BYTES_MAX)));
+        let message = error.ok().map(|ErrorAnswer { message }| message);
         let message = message.unwrap_or_else(|| format!("The server at {} answers with the status {status}.", self.url()));
         Err(SqlFailure { status: Some(status), message })
     }

@@ -39,7 +39,9 @@ pub struct Rows {
 }
 
 impl Rows {
-    pub(super) fn new(answer: impl Read + Send + 'static) -> Rows {
+    /// Reads the body of an answer with the status 200.
+    #[doc(hidden)]
+    pub fn new(answer: impl Read + Send + 'static) -> Rows {
         Rows { answer: BufReader::new(Box::new(answer)), is_json: None }
     }
 

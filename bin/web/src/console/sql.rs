@@ -3,12 +3,16 @@
 //! A read-only console allows only `GET`. So a `GET` sends either a statement of its own, or the user's text to the server's
 //! `/query`, which runs only `SELECT` and `PRINT`.
 
+mod relay;
+
 use super::input::{Input, needed, parameter, parsed};
-use crate::client::sql::{Event, SqlClient, SqlFailure, cell_text};
+use crate::client::sql::{Event, Rows, SqlClient, SqlFailure, cell_text};
 use crate::configuration::CONSOLE_SQL_URL;
 use crate::http::limits::{HANDLERS_MAX, STREAM_MAX};
 use crate::http::{Call, Refusal, Reply, Sink};
+use relay::{Entities, Gated, member};
 use serde_json::{Value, json};
+use std::io::Read;
 use std::time::Duration;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
@@ -29,28 +33,30 @@ pub fn overview(call: &mut Call) -> Result<Reply, Refusal> {
     if call.here().sql.is_none() {
         return Ok(Reply::Json(json!({ "has_server": false })));
     }
-    let lists = look_up(call, "SHOW STREAMS; SHOW TABLES; SHOW QUERIES;")?;
-    let (streams, tables, queries) = (&lists[0]["streams"], &lists[1]["tables"], &lists[2]["queries"]);
-    Ok(Reply::Json(json!({ "has_server": true, "streams": streams, "tables": tables, "queries": queries })))
+    look_up(call, "SHOW STREAMS; SHOW TABLES; SHOW QUERIES;", |lists| {
+        let (streams, tables, queries) = (member(lists, 0, "streams"), member(lists, 1, "tables"), member(lists, 2, "queries"));
+        format!(r#"{{"has_server":true,"streams":{streams},"tables":{tables},"queries":{queries}}}"#)
+    })
 }
 
 /// `GET /api/sql/sources/{name}`
 pub fn source(call: &mut Call) -> Result<Reply, Refusal> {
-    let answer = look_up(call, &format!("DESCRIBE {};", quoted(call.part("name"))))?;
-    Ok(Reply::Json(answer[0]["sourceDescription"].clone()))
+    let statement = format!("DESCRIBE {};", quoted(call.part("name")));
+    look_up(call, &statement, |answer| member(answer, 0, "sourceDescription").to_owned())
 }
 
 /// `GET /api/sql/queries/{id}`
 pub fn query(call: &mut Call) -> Result<Reply, Refusal> {
-    let answer = look_up(call, &format!("EXPLAIN {};", quoted(call.part("id"))))?;
-    Ok(Reply::Json(answer[0]["queryDescription"].clone()))
+    let statement = format!("EXPLAIN {};", quoted(call.part("id")));
+    look_up(call, &statement, |answer| member(answer, 0, "queryDescription").to_owned())
 }
 
 /// `POST /api/sql/statements`
 pub fn execute(call: &mut Call) -> Result<Reply, Refusal> {
     let request = request(call)?;
-    let (client, _place) = connect(call)?;
-    Ok(Reply::Json(json!({ "results": client.post("/ksql", &request, STATEMENT_MAX)? })))
+    let (client, place) = connect(call)?;
+    let results = client.post_unread("/ksql", &request, STATEMENT_MAX)?;
+    relay::passed(call, br#"{"results":"#.chain(results).chain(&b"}"[..]), Some(place))
 }
 
 /// `GET` and `POST /api/sql/rows`
@@ -69,7 +75,7 @@ pub fn rows(call: &mut Call) -> Result<Reply, Refusal> {
 /// Sends the rows of a query as events, and tells whether these were all.
 fn relay(client: &SqlClient, request: &Value, sink: &mut Sink) -> Result<bool, SqlFailure> {
     let mut count = 0;
-    for event in client.query(request, STREAM_MAX + LOOKUP_MAX)? {
+    for event in Rows::new(Gated::new(client.post_unread("/query", request, STREAM_MAX + LOOKUP_MAX)?)) {
         let event = event?;
         count += usize::from(matches!(event, Event::Row { .. } | Event::Text(_)));
         if count > ROWS_MAX || sink.is_gone() {
@@ -103,9 +109,9 @@ fn request(call: &Call) -> Result<Value, Refusal> {
     Ok(json!({ "ksql": sql, "streamsProperties": object("properties"), "sessionVariables": object("variables") }))
 }
 
-fn look_up(call: &Call, statements: &str) -> Result<Value, Refusal> {
+fn look_up(call: &mut Call, statements: &str, pick: impl FnOnce(&Entities<'_>) -> String) -> Result<Reply, Refusal> {
     let (client, _place) = connect(call)?;
-    Ok(client.post("/ksql", &json!({ "ksql": statements }), LOOKUP_MAX)?)
+    relay::picked(call, client.post_unread("/ksql", &json!({ "ksql": statements }), LOOKUP_MAX)?, pick)
 }
 
 fn connect(call: &Call) -> Result<(SqlClient, SemaphorePermit<'static>), Refusal> {
@@ -122,6 +128,7 @@ fn quoted(name: &str) -> String {
 fn shortened(mut text: String) -> String {
     if let Some((end, _)) = text.char_indices().nth(CELL_CHARS_MAX) {
         text.replace_range(end.., "…");
+        text.shrink_to_fit();
     }
     text
 }

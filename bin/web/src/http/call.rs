@@ -40,6 +40,8 @@ pub struct Call {
     pub(super) body: Bytes,
     /// The caller may not change anything.
     pub(super) is_read_only: bool,
+    /// The handler limits the number of its streams by itself.
+    pub(crate) has_own_limit: bool,
     client: Option<Client>,
 }
 
@@ -54,6 +56,7 @@ impl Call {
             headers: HeaderMap::new(),
             body: Bytes::new(),
             is_read_only: true,
+            has_own_limit: false,
             client: None,
         }
     }

@@ -175,7 +175,7 @@ impl Front {
         };
         let busy =
             || Refusal::busy(format!("This broker sends {STREAMS_MAX} streams already. Close one, or use another broker."));
-        let place = self.0.streams.clone().try_acquire_owned().map_err(|_| busy())?;
+        let place = (!call.has_own_limit).then(|| self.0.streams.clone().try_acquire_owned()).transpose().map_err(|_| busy())?;
         let (mut sink, body) = Sink::new();
         if call.caller().proof == Proof::Sasl {
             let sessions = self.0.sessions.clone();
