@@ -7,11 +7,15 @@ use crate::link::STOP_CHECK;
 use crate::{Client, Failure, Link, Stop};
 use ottla_client_core::{Exchange, Outgoing, RequestId, Response};
 use std::collections::BTreeMap;
+use std::sync::OnceLock;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::task::Poll;
 use std::time::{Duration, Instant};
 
 type Finished = (RequestId, Result<Response, Failure>);
+type Work = Box<dyn FnOnce() + Send>;
+
+static WRAP: OnceLock<fn(Work) -> Work> = OnceLock::new();
 
 /// The host of some machines. Use it with one [`Client`]. After a drop, its threads end with their last request.
 ///
@@ -44,6 +48,12 @@ impl Default for Driver {
 }
 
 impl Driver {
+    /// From now on, each driver passes the work of a new thread through `wrap`. The SQL server counts its memory that way.
+    #[doc(hidden)]
+    pub fn wrap_threads(wrap: fn(Work) -> Work) {
+        WRAP.get_or_init(|| wrap);
+    }
+
     /// Calls `step` and carries its requests, until it is ready. Requests may stay in flight until the next call.
     pub fn run<T>(
         &mut self,
@@ -133,6 +143,7 @@ impl Connection {
                 let _ = finish.send((request.id, result));
             }
         };
+        let work: Work = WRAP.get().into_iter().fold(Box::new(work), |work, wrap| wrap(work));
         let address = address.to_owned();
         match std::thread::Builder::new().name("kafka-client".to_owned()).spawn(work) {
             Ok(_) => Ok(Connection { address, requests }),

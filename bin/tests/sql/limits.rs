@@ -81,6 +81,23 @@ fn a_refusal_for_lack_of_memory_tells_what_has_taken_effect() {
 }
 
 #[test]
+fn a_push_query_counts_its_state_and_not_the_records_that_have_passed() {
+    const MIB: u64 = 1 << 20;
+    let (broker, server) = start("sql-meter", &[]);
+    let api = &server.api;
+    api.run("CREATE STREAM notes (v STRING) WITH (KAFKA_TOPIC='notes', VALUE_FORMAT='KAFKA', PARTITIONS=1);");
+    broker.feed(&["produce", "notes"], &String::from_iter((0..100).map(|number| format!("{number}{}\n", "x".repeat(60_000)))));
+    for (query, expected) in [
+        ("SELECT LEN(v) FROM notes", 0..2 * MIB),
+        ("SELECT LEN(LATEST_BY_OFFSET(v)) FROM notes GROUP BY SUBSTRING(v, 1, 2)", 5 * MIB..12 * MIB),
+    ] {
+        let (_, mut rows) = api.push(&from_start(&format!("{query} EMIT CHANGES;")));
+        assert!(rows.nth(99).is_some());
+        eventually(true, || api.metric("ottla_sql_request_memory_bytes ").is_some_and(|bytes| expected.contains(&bytes)));
+    }
+}
+
+#[test]
 fn a_reader_that_stalls_delays_no_other() {
     const ROWS: usize = 1000;
     let (_broker, server) = start("sql-stall", &[]);

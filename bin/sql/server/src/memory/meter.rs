@@ -7,8 +7,9 @@
 //! allocator. At its next [`check`], that thread covers its overdraft, or is refused if others wait. So only one request can take memory beyond the
 //! budget.
 //!
-//! A block counts for the thread that allocates it, until the same thread frees it. A thread that lasts, and passes blocks to
-//! another one, must do so by [`keep`], [`Room::copy`] or [`unmetered`], or under a [`Forgotten`].
+//! A block counts for the thread that allocates it, until the same thread frees it. The threads of its connections to the brokers
+//! count as that thread. A thread that lasts, and passes blocks to any other one,
+//! must do so by [`keep`], [`Room::copy`] or [`unmetered`], or under a [`Forgotten`].
 
 use super::{COPY_BYTES, LOOK_EVERY, Lease, Ledger, Room, Shortage};
 use crate::error::ApiError;
@@ -17,26 +18,34 @@ use crate::threads::lock;
 use bytes::Bytes;
 use std::cell::Cell;
 use std::mem::ManuallyDrop;
-use std::sync::PoisonError;
+use std::sync::atomic::AtomicIsize;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, PoisonError};
 use std::time::{Duration, Instant};
 
 /// A lease is so much ahead of its thread, so that few allocations take a lock.
 const STEP_BYTES: usize = 64 * 1024;
-/// After so long without a sign of life, a second thread gets an overdraft. The first may wait for a broker, or for its lock.
+/// After so long without a sign of life, the turn passes to a second thread. The first may wait for a broker, or for its lock.
 const STUCK: Duration = Duration::from_secs(3);
 
 // An allocator may use only thread-local values without a destructor.
 thread_local! {
-    /// Bytes that the thread has allocated and not freed.
-    static HELD: Cell<usize> = const { Cell::new(0) };
+    /// Bytes that the thread has allocated less those that it has freed.
+    static HELD: Cell<isize> = const { Cell::new(0) };
     /// The thread may hold so much without a look at the budget.
-    static ALLOWED: Cell<usize> = const { Cell::new(usize::MAX) };
+    static ALLOWED: Cell<isize> = const { Cell::new(isize::MAX) };
+    /// On the thread of a connection: the count of its request.
+    static HELPED: Cell<Option<ManuallyDrop<Arc<AtomicIsize>>>> = const { Cell::new(None) };
     static METER: Cell<Option<ManuallyDrop<Meter>>> = const { Cell::new(None) };
 }
 
 struct Meter {
     lease: Lease,
     overdraft: usize,
+    /// The number of its last turn to have an overdraft.
+    turn: u64,
+    /// As [`HELD`], for the threads of its connections.
+    helpers: Arc<AtomicIsize>,
     /// The thread has lacked memory since then.
     short_since: Option<Instant>,
     /// A refusal is final.
@@ -46,9 +55,7 @@ struct Meter {
 /// The program's allocator calls this before it allocates. The thread of a request may wait here.
 #[inline]
 pub fn allocating(bytes: usize) {
-    let held = HELD.get().saturating_add(bytes);
-    HELD.set(held);
-    if held > ALLOWED.get() {
+    if count(bytes.cast_signed()) > ALLOWED.get() {
         with_meter(Meter::grow);
     }
 }
@@ -56,7 +63,28 @@ pub fn allocating(bytes: usize) {
 /// The program's allocator calls this when it has freed a block.
 #[inline]
 pub fn freed(bytes: usize) {
-    HELD.set(HELD.get().saturating_sub(bytes));
+    count(bytes.cast_signed().wrapping_neg());
+}
+
+#[inline]
+fn count(change: isize) -> isize {
+    if let Some(helped) = HELPED.take() {
+        helped.fetch_add(change, Relaxed);
+        HELPED.set(Some(helped));
+    }
+    let held = HELD.get().wrapping_add(change);
+    HELD.set(held);
+    held
+}
+
+/// Makes the work of another thread count for the request of this one.
+pub fn helping(work: Box<dyn FnOnce() + Send>) -> Box<dyn FnOnce() + Send> {
+    let Some(helpers) = with_meter(|meter, _| meter.helpers.clone()) else { return work };
+    Box::new(move || {
+        HELPED.set(Some(ManuallyDrop::new(helpers)));
+        work();
+        drop(HELPED.take().map(ManuallyDrop::into_inner));
+    })
 }
 
 /// Fails if this thread's request must end. Call it between the steps of a request.
@@ -86,8 +114,8 @@ pub fn keep(room: &Room, bytes: Vec<u8>) -> Result<Bytes, ApiError> {
     Ok(lease.unwrap_or_else(|| room.lease(kept))?.copy(&bytes))
 }
 
-/// When this is dropped, the meter forgets what the thread has gained meanwhile, such as pages in the cache of the store.
-pub struct Forgotten(usize);
+/// When this is dropped, the meter forgets what the thread has gained or freed meanwhile, such as pages in the cache of the store.
+pub struct Forgotten(isize);
 
 impl Forgotten {
     pub fn from_here() -> Forgotten {
@@ -97,7 +125,7 @@ impl Forgotten {
 
 impl Drop for Forgotten {
     fn drop(&mut self) {
-        HELD.set(HELD.get().min(self.0));
+        HELD.set(self.0);
     }
 }
 
@@ -107,11 +135,12 @@ impl Room {
         struct End;
         impl Drop for End {
             fn drop(&mut self) {
-                ALLOWED.set(usize::MAX);
+                ALLOWED.set(isize::MAX);
                 drop(METER.take().map(ManuallyDrop::into_inner));
             }
         }
-        METER.set(Some(ManuallyDrop::new(Meter { lease: self.empty_lease(), overdraft: 0, short_since: None, refusal: None })));
+        let (lease, helpers) = (self.empty_lease(), Arc::default());
+        METER.set(Some(ManuallyDrop::new(Meter { lease, overdraft: 0, turn: 0, helpers, short_since: None, refusal: None })));
         let _end = End;
         HELD.set(0);
         ALLOWED.set(0);
@@ -121,7 +150,7 @@ impl Room {
 
 /// Runs `work`, whose blocks come from another thread or go to one.
 pub fn unmetered<T>(work: impl FnOnce() -> T) -> T {
-    let (held, allowed) = (HELD.get(), ALLOWED.replace(usize::MAX));
+    let (held, allowed) = (HELD.get(), ALLOWED.replace(isize::MAX));
     let outcome = work();
     HELD.set(held);
     ALLOWED.set(allowed);
@@ -131,22 +160,26 @@ pub fn unmetered<T>(work: impl FnOnce() -> T) -> T {
 /// `None` on a thread without a meter. `work` gets the bytes that the thread holds.
 #[inline(never)]
 fn with_meter<T>(work: impl FnOnce(&mut Meter, usize) -> T) -> Option<T> {
-    let (mut meter, held) = (METER.take()?, HELD.get());
-    let outcome = unmetered(|| work(&mut meter, held));
-    ALLOWED.set(meter.lease.bytes + meter.overdraft);
+    let mut meter = METER.take()?;
+    let helpers = meter.helpers.load(Relaxed);
+    // The thread may have freed blocks that were there before the request.
+    let held = HELD.get().saturating_add(helpers).max(0);
+    HELD.set(held.saturating_sub(helpers));
+    let outcome = unmetered(|| work(&mut meter, held.cast_unsigned()));
+    ALLOWED.set((meter.lease.bytes + meter.overdraft).cast_signed().saturating_sub(helpers));
     METER.set(Some(meter));
     Some(outcome)
 }
 
 impl Meter {
-    /// Runs inside the allocator, so it must neither allocate nor panic.
+    /// Also runs inside the allocator, so it must neither allocate nor panic.
     fn grow(&mut self, held: usize) {
         let room = self.lease.room.clone();
         let (budget, wanted) = (&room.0.budget, held.saturating_add(STEP_BYTES));
         let mut ledger = lock(&budget.ledger);
         while self.cover(&mut ledger, wanted).is_err() {
             self.short_since.get_or_insert_with(Instant::now);
-            if self.overdraft > 0 || ledger.overdraft == 0 || ledger.last_move.elapsed() >= STUCK {
+            if self.overdraft > 0 || !ledger.is_turn_taken || ledger.last_move.elapsed() >= STUCK {
                 return self.overdraw(&mut ledger, wanted - self.lease.bytes);
             }
             ledger.waiting += 1;
@@ -156,6 +189,9 @@ impl Meter {
     }
 
     fn review(&mut self, held: usize, must_cover: bool) -> Result<(), ApiError> {
+        if held > self.lease.bytes + self.overdraft {
+            self.grow(held);
+        }
         if self.overdraft == 0 && self.lease.bytes <= held + 2 * STEP_BYTES {
             self.short_since = None;
         } else if let Err(shortage) = self.adjust(held + STEP_BYTES, must_cover) {
@@ -221,6 +257,10 @@ impl Meter {
     }
 
     fn overdraw(&mut self, ledger: &mut Ledger, bytes: usize) {
+        if self.overdraft == 0 {
+            ledger.turn += 1;
+            (self.turn, ledger.is_turn_taken) = (ledger.turn, true);
+        }
         ledger.overdraft = (ledger.overdraft - self.overdraft).saturating_add(bytes);
         (self.overdraft, ledger.last_move) = (bytes, Instant::now());
     }
@@ -228,6 +268,7 @@ impl Meter {
     fn repay(&mut self, ledger: &mut Ledger) {
         if self.overdraft > 0 {
             ledger.overdraft = ledger.overdraft.saturating_sub(std::mem::take(&mut self.overdraft));
+            ledger.is_turn_taken &= self.turn != ledger.turn;
             self.lease.room.0.budget.wake(ledger);
         }
     }

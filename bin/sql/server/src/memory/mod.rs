@@ -17,6 +17,7 @@ use crate::error::{ApiError, Code};
 use crate::limits::{SQL_MEDIUM_REQUEST_BYTES_MAX, SQL_MEMORY_WAIT_MAX, SQL_SMALL_REQUEST_BYTES_MAX};
 use crate::threads::lock;
 use bytes::Bytes;
+use ottla_client::Driver;
 use ottla_web::metrics::exposition::Exposition;
 use ottla_web::metrics::exposition::Kind::{Counter, Gauge};
 use std::sync::atomic::Ordering::Relaxed;
@@ -41,6 +42,9 @@ struct Ledger {
     leased: usize,
     /// Bytes that threads use beyond their leases.
     overdraft: usize,
+    /// The number of the last turn to have an overdraft.
+    turn: u64,
+    is_turn_taken: bool,
     /// The last sign of life of a thread with an overdraft.
     last_move: Instant,
     /// Threads that wait in the allocator.
@@ -58,8 +62,10 @@ enum Shortage {
 
 impl Budget {
     pub fn new(bytes: usize) -> Arc<Budget> {
-        let ledger = Mutex::new(Ledger { leased: 0, overdraft: 0, last_move: Instant::now(), waiting: 0 });
+        let ledger =
+            Mutex::new(Ledger { leased: 0, overdraft: 0, turn: 0, is_turn_taken: false, last_move: Instant::now(), waiting: 0 });
         let budget = Arc::new(Budget { bytes, ledger, has_more: Condvar::new(), refusals: AtomicU64::new(0) });
+        Driver::wrap_threads(meter::helping);
         // On some systems, the first use of a condition variable allocates.
         budget.has_more.notify_all();
         budget

@@ -52,6 +52,22 @@ fn a_thread_counts_what_it_holds_and_an_answer_outlives_it() {
 }
 
 #[test]
+fn blocks_that_pass_to_and_from_a_connection_count_once() {
+    let budget = Budget::new(64 * MIB);
+    budget.room(true).meter(|| {
+        allocating(20 * MIB);
+        let connection = meter::helping(Box::new(|| {
+            freed(15 * MIB);
+            allocating(2 * MIB);
+        }));
+        std::thread::spawn(connection).join().expect("no panic");
+        assert_eq!((code(check()), budget.used() / MIB), (None, 7));
+        freed(2 * MIB);
+        assert_eq!((code(check()), budget.used() / MIB), (None, 5));
+    });
+}
+
+#[test]
 fn a_refusal_is_final() {
     let budget = Budget::new(64 * MIB);
     budget.room(false).meter(|| {
