@@ -62,10 +62,11 @@ function Mistake({ text, start, error }) {
     <pre>${letters.slice(0, place).join('')}<mark>${word}</mark>${rest}</pre>`;
 }
 
-function Rows({ columns, rows, count, end }) {
+function Rows({ columns, rows, count, end, warning }) {
   const cell = (row, index) => row.cells[index] ?? html`<${Badge}>${row.is_tombstone ? 'deleted' : 'null'}<//>`;
   return html`<p class="muted">${plural(count, 'row')}, the last one first.${count > ROWS_MAX && ` The page keeps ${ROWS_MAX}.`}
       ${end?.is_complete === false && ' The console has ended the query at its limit. For more, use ottla sql.'}</p>
+    ${warning && html`<p class="note warn" role="status">${warning}</p>`}
     <${Table} label="Rows" rows=${[...rows].reverse()} rowKey=${(row) => row.key}
       columns=${columns.map((label, index) => ({ label, class: 'mono name', cell: (row) => cell(row, index) }))} />`;
 }

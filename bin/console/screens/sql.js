@@ -32,6 +32,7 @@ const Queries = ({ rows }) => html`<${Table} label="Queries" rows=${rows} empty=
   { label: 'Type', cell: (row) => row.queryType },
   { label: 'Engine', cell: (row) => row.engine },
   { label: 'Lag in records', num: true, cell: (row) => count(row.lag) },
+  { label: 'Skipped or failed rows', num: true, cell: (row) => count(row.failedRows) },
 ]} />`;
 
 // A step of the graph, below the steps that feed it. The style sheet draws the lines.
@@ -42,7 +43,8 @@ const Step = ({ nodes, node }) => html`<li>
 const Query = ({ statementText, fields, queryErrors, metrics, engine, executionPlan, graph, sinks, author }) => html`
   ${queryErrors?.map((error) => html`<${Problem} error=${error.errorMessage} />`)}
   ${metrics && html`<${Facts} items=${[['Engine', engine], ...(author ? [['Author', author]] : []), ['Lag in records', count(metrics.lag)],
-    ['Records in', count(metrics.recordsIn)], ['Records out', count(metrics.recordsOut)], ['Bad records', count(metrics.badRecords)]]} />`}
+    ['Records in', count(metrics.recordsIn)], ['Records out', count(metrics.recordsOut)], ['Bad records', count(metrics.badRecords)],
+    ['Failed expressions', count(metrics.failedExpressions)], ['Late rows', count(metrics.lateRows)], ['Null keys', count(metrics.nullKeys)]]} />`}
   <pre>${statementText}</pre>
   ${graph?.nodes.length > 0 && html`<ul class="graph table" aria-label="Graph" tabindex="0">
     <${Step} nodes=${graph.nodes} node=${{ kind: 'SINK', label: sinks[0] ?? 'the client', inputs: [graph.nodes.at(-1).id] }} /></ul>`}

@@ -5,6 +5,7 @@ mod console;
 mod dev;
 mod http2;
 mod limits;
+mod processing_log;
 mod rest;
 mod restore;
 mod security;

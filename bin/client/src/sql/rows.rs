@@ -36,13 +36,20 @@ pub struct Rows {
     answer: BufReader<Box<dyn Read + Send>>,
     /// The first line decides, so that a printed record can't pose as a row.
     is_json: Option<bool>,
+    warning: Option<String>,
 }
 
 impl Rows {
     /// Reads the body of an answer with the status 200.
     #[doc(hidden)]
     pub fn new(answer: impl Read + Send + 'static) -> Rows {
-        Rows { answer: BufReader::new(Box::new(answer)), is_json: None }
+        Rows { answer: BufReader::new(Box::new(answer)), is_json: None, warning: None }
+    }
+
+    /// The server's newest warning, such as its count of skipped rows. It comes with an [`Event::Idle`], and only if the body of
+    /// the request has `"warnings": true`.
+    pub fn take_warning(&mut self) -> Option<String> {
+        self.warning.take()
     }
 
     fn parse(&mut self, line: &str) -> Result<Event, SqlFailure> {
@@ -60,6 +67,10 @@ impl Rows {
         let element: Value = serde_json::from_str(element).unwrap_or_default();
         if let Some(failure) = error(&element["errorMessage"]) {
             return Err(failure);
+        }
+        if let Some(message) = element["warning"]["message"].as_str().filter(|_| element.get("finalMessage").is_none()) {
+            self.warning = Some(message.to_owned());
+            return Ok(Event::Idle);
         }
         let columns = element["header"]["schema"].as_str().map(|schema| Event::Columns(column_names(schema)));
         let end = element["finalMessage"].as_str().map(|message| Event::End(message.to_owned()));

@@ -60,6 +60,9 @@ const QUERY: Columns = &[
     ("Records in", "/metrics/recordsIn"),
     ("Records out", "/metrics/recordsOut"),
     ("Bad records", "/metrics/badRecords"),
+    ("Failed exprs", "/metrics/failedExpressions"),
+    ("Late rows", "/metrics/lateRows"),
+    ("Null keys", "/metrics/nullKeys"),
     ("Lag", "/metrics/lag"),
     ("Statement", "/statementText"),
 ];

@@ -122,31 +122,41 @@ impl Session {
         Ok(answer.as_array().into_iter().flatten().try_for_each(|entity| self.output.print_entity(entity))?)
     }
 
-    fn query(&self, request: Value, pace: Pace) -> Result<(), Failure> {
+    fn query(&self, mut request: Value, pace: Pace) -> Result<(), Failure> {
+        request["warnings"] = json!(true);
         if pace == Pace::Live && self.interrupt.is_watched() {
             eprintln!("Press Ctrl-C to end the query.");
         }
         let mut printer = RowPrinter::new(&self.output, pace);
-        let outcome = self.print_rows(request, &mut printer);
+        // Each warning has the counts so far. A push query prints its first one at once, and the last one follows the rows.
+        let (mut is_first, mut last) = (pace == Pace::Live, None);
+        let warn = |warning: String| eprintln!("warning: {}", printable(&warning));
+        let outcome = self.print_rows(request, &mut printer, &mut |warning| {
+            if std::mem::take(&mut is_first) { warn(warning) } else { last = Some(warning) }
+        });
         if matches!(outcome, Err(Failure::Interrupted)) {
             // The table's last line then covers the terminal's "^C".
             eprint!("\r");
         }
         printer.finish()?;
+        last.into_iter().for_each(warn);
         outcome
     }
 
-    fn print_rows(&self, request: Value, printer: &mut RowPrinter<'_>) -> Result<(), Failure> {
+    fn print_rows(&self, request: Value, printer: &mut RowPrinter<'_>, warn: &mut dyn FnMut(String)) -> Result<(), Failure> {
         let client = self.connection.0.clone();
         // Without a receiver, the thread ends at the server's next line. The closed connection then ends the query.
         let events = self.interrupt.spawn(move |sender| match client.query(&request, QUERY_MAX) {
-            Ok(mut rows) => drop(rows.try_for_each(|event| sender.send(event))),
-            Err(failure) => drop(sender.send(Err(failure))),
+            Ok(mut rows) => {
+                drop(std::iter::from_fn(|| Some((rows.next()?, rows.take_warning()))).try_for_each(|next| sender.send(next)))
+            }
+            Err(failure) => drop(sender.send((Err(failure), None))),
         });
         let deadline = self.query_timeout.map(|timeout| Instant::now() + timeout);
         while self.row_limit.is_none_or(|limit| printer.count() < limit)
-            && let Some(event) = events.next(deadline)?
+            && let Some((event, warning)) = events.next(deadline)?
         {
+            warning.into_iter().for_each(&mut *warn);
             match event? {
                 Event::Columns(names) => printer.header(names)?,
                 Event::Row { cells, is_tombstone: false } => printer.row(&cells)?,

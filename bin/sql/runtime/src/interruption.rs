@@ -31,6 +31,14 @@ pub(crate) enum Interruption {
     Stopped,
 }
 
+impl Interruption {
+    /// The reason, if a limit of a topic has refused a record.
+    pub(crate) fn refusal(&self) -> Option<&str> {
+        let Interruption::Fatal(why) = self else { return None };
+        TOPIC_LIMITS.iter().any(|(_, setting)| why.contains(setting)).then_some(why)
+    }
+}
+
 impl From<Failure> for Interruption {
     fn from(failure: Failure) -> Interruption {
         if failure.is(ErrorCode::ProducerFenced) {

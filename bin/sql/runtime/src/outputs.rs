@@ -147,6 +147,17 @@ mod tests {
     use super::*;
 
     #[test]
+    fn incidents_wait_for_their_commit_within_a_bound_unless_they_stop_the_query() {
+        let mut outputs = Outputs { incident_bytes_max: crate::limits::INCIDENTS_BYTES_MAX, ..Outputs::default() };
+        let (mut warnings, late) = (Warnings::default(), Incident::new(Kind::LateRow, "JOIN", "late"));
+        let room = outputs.incident_bytes_max.div_ceil(late.bytes());
+        let mut sink = Sink { outputs: &mut outputs, producer: &mut Producer::new(Default::default()), warnings: &mut warnings };
+        (0..room + 2).for_each(|_| sink.incident(late.clone(), Some(b"record")));
+        sink.incident(Incident { stops: true, ..late }, None);
+        assert_eq!((outputs.incidents.list.len(), outputs.incidents.left_out, warnings.incidents.list.len()), (room, 2, 1));
+    }
+
+    #[test]
     fn a_result_beyond_the_producers_buffer_fails_the_query() {
         let (mut outputs, mut producer) = (Outputs::default(), Producer::new(Default::default()).with_buffer_bytes(1));
         outputs.send_result(&mut producer, 0, &Draft::default());

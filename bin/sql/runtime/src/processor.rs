@@ -20,8 +20,10 @@ use crate::topics::Topics;
 use crate::transaction::{Outcome, Transaction};
 use ottla_base::random::Random;
 use ottla_base::record::Draft;
+use ottla_client_core::Failure;
 use ottla_client_core::offsets::{Committed, Committer, EARLIEST, Positions};
 use ottla_sql_engine::Query;
+use ottla_sql_engine::incident::{Incident, Kind};
 use std::time::Duration;
 
 /// After so many records, the host carries requests and reads its clock.
@@ -96,7 +98,9 @@ impl Processor {
                 self.transaction.ending.take().map_or(Ok(()), Err)?;
             }
         }
-        if self.is_committing && job.producer.poll_commit(host.exchange)?.is_ready() {
+        if self.is_committing
+            && job.producer.poll_commit(host.exchange).map_err(|failure| self.note_refusal(failure, host))?.is_ready()
+        {
             self.finish_commit(host, job, topics)?;
         }
         host.status.lag = self.inputs.lag().saturating_add(self.transaction.outputs.counters.records_in);
@@ -106,10 +110,20 @@ impl Processor {
         Ok(())
     }
 
+    /// Names the record whose result a topic has refused, if the transaction has only one.
+    fn note_refusal(&self, failure: Failure, host: &mut Host<'_>) -> Interruption {
+        let interruption = Interruption::from(failure);
+        if let Some(why) = interruption.refusal().filter(|_| self.transaction.outputs.counters.records_in == 1) {
+            let incident = Incident { place: self.query.place(), stops: true, ..Incident::new(Kind::BadResult, "SINK", why) };
+            host.warnings.incidents.add(incident, INCIDENTS_BYTES_MAX);
+        }
+        interruption
+    }
+
     /// Sends results before the commit only if they fill a batch, since small batches cost the brokers more.
     fn flush(&mut self, host: &mut Host<'_>, job: &mut Job, quarter: usize) -> Result<(), Interruption> {
         if std::mem::take(&mut self.transaction.outputs.is_flush_due) || job.producer.queued_bytes() > quarter / 2 {
-            let _ = job.producer.poll_flush(host.exchange)?;
+            let _ = job.producer.poll_flush(host.exchange).map_err(|failure| self.note_refusal(failure, host))?;
         }
         Ok(())
     }

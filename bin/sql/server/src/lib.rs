@@ -10,6 +10,7 @@
 //! | `streams` | push and pull queries, `PRINT`, `/inserts-stream` |
 //! | `commands` | the command topic, and the choice of the active server |
 //! | `queries` | runs the persistent queries, here or on Flink |
+//! | `processing_log` | the stream of skipped and failed rows |
 //! | `store` | the local copy of the queries' state |
 //!
 //! One thread serves all HTTP connections and never blocks. Each statement and each query blocks on a thread of its own.
@@ -22,6 +23,7 @@ pub mod limits;
 mod logins;
 mod memory;
 mod metrics;
+mod processing_log;
 mod queries;
 mod registry;
 mod server;

@@ -58,3 +58,9 @@ pub const SQL_ASSERT_MAX: Duration = Duration::from_secs(60);
 pub const SQL_SERVICE_ID_CHARS_MAX: usize = 64;
 /// Bytes of the stack of a thread that plans or runs a query.
 pub const SQL_STACK_BYTES: usize = 16 * 1024 * 1024;
+/// Entries that one query may give to the processing log at once. The log counts those that it leaves out.
+pub const SQL_LOG_BURST_MAX: u32 = 10_000;
+/// Entries that the query may give in each second after that.
+pub const SQL_LOG_RATE_MAX: u32 = 1_000;
+/// Bytes of the entries that wait for the topic of the processing log.
+pub const SQL_LOG_QUEUE_BYTES_MAX: usize = 4 * 1024 * 1024;

@@ -3,7 +3,7 @@
 use crate::registry::SchemaRegistry;
 use crate::service::Service;
 use crate::settings::{Endpoint, Settings, Sources};
-use crate::{commands, http, queries, threads};
+use crate::{commands, http, processing_log, queries, threads};
 use ottla_shell::logs::{self, Logs};
 use slog::{info, o, warn};
 use std::net::TcpListener;
@@ -45,7 +45,12 @@ impl Server {
         let service = Arc::new(Service::new(settings, advertised, log)?);
         http::serve(listener, &service)?;
         let follow = commands::follow as fn(&Arc<Service>);
-        for (name, run) in [("sql-commands", follow), ("sql-monitor", queries::monitor), ("sql-rights", queries::watch)] {
+        for (name, run) in [
+            ("sql-commands", follow),
+            ("sql-monitor", queries::monitor),
+            ("sql-rights", queries::watch),
+            ("sql-log", processing_log::write),
+        ] {
             let service = service.clone();
             threads::spawn(name, move || run(&service)).map_err(failed)?;
         }
@@ -62,6 +67,7 @@ impl Server {
     pub fn stop(self) {
         self.service.queries.close();
         self.service.resign();
+        self.service.processing_log.settle();
         info!(self.service.log, "the SQL server has stopped");
         self.logs.finish();
     }

@@ -3,6 +3,7 @@
 use crate::commands::{CommandWriter, Entry, Metastore};
 use crate::error::{ApiError, Code};
 use crate::limits::SQL_WAIT_MAX;
+use crate::processing_log::ProcessingLog;
 use crate::queries::Queries;
 use crate::settings::{Endpoint, Settings};
 use crate::streams::Transients;
@@ -24,6 +25,7 @@ pub struct Service {
     pub own: Arc<User>,
     pub queries: Queries,
     pub transients: Transients,
+    pub processing_log: ProcessingLog,
     /// Held from planning a change until the metastore has it.
     pub changing: Mutex<()>,
     /// Held while dead letters are sent again.
@@ -84,7 +86,10 @@ impl View {
 
 impl Service {
     pub fn new(settings: Settings, advertised: Endpoint, log: Logger) -> Result<Service, String> {
+        let processing_log = ProcessingLog::new(&settings)?;
+        let view = View { metastore: processing_log.metastore(""), ..View::default() };
         Ok(Service {
+            processing_log,
             own: Arc::new(User::new(None, &settings.bootstrap, settings.client.security.clone())),
             queries: Queries::open(&settings, &log)?,
             transients: Transients::new(settings.push_queries_max),
@@ -95,7 +100,7 @@ impl Service {
             replaying: Mutex::default(),
             topic_found: Flag::default(),
             stopping: Flag::default(),
-            view: Mutex::default(),
+            view: Mutex::new(view),
             view_changed: Condvar::new(),
         })
     }

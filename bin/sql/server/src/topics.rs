@@ -34,6 +34,18 @@ pub fn dead_letters(settings: &Settings, name: &str) -> Definition {
     define(name, 1, settings.internal_replicas, &[("cleanup.policy", "delete"), LARGE_RECORDS])
 }
 
+/// Keeps a week of entries, and at most 256 MiB.
+pub fn processing_log(settings: &Settings, name: &str) -> Definition {
+    const BOUNDS: [(&str, &str); 5] = [
+        ("cleanup.policy", "delete"),
+        ("retention.ms", "604800000"),
+        ("retention.bytes", "234881024"),
+        ("segment.ms", "86400000"),
+        ("segment.bytes", "33554432"),
+    ];
+    define(name, 1, settings.processing_log.replicas.unwrap_or(settings.internal_replicas), &BOUNDS)
+}
+
 pub fn of_statement(topic: &NewTopic) -> Definition {
     let configs: Vec<_> = topic.configs.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
     let replicas = topic.replicas.map_or(-1, |count| count.try_into().unwrap_or(i16::MAX));

@@ -61,7 +61,8 @@ pub fn execute(call: &mut Call) -> Result<Reply, Refusal> {
 
 /// `GET` and `POST /api/sql/rows`
 pub fn rows(call: &mut Call) -> Result<Reply, Refusal> {
-    let request = request(call)?;
+    let mut request = request(call)?;
+    request["warnings"] = json!(true);
     let (client, _place) = connect(call)?;
     let write = move |_: &mut Call, sink: &mut Sink| {
         let _ = match relay(&client, &request, sink).map_err(Refusal::from) {
@@ -75,7 +76,8 @@ pub fn rows(call: &mut Call) -> Result<Reply, Refusal> {
 /// Sends the rows of a query as events, and tells whether these were all.
 fn relay(client: &SqlClient, request: &Value, sink: &mut Sink) -> Result<bool, SqlFailure> {
     let mut count = 0;
-    for event in Rows::new(Gated::new(client.post_unread("/query", request, STREAM_MAX + LOOKUP_MAX)?)) {
+    let mut rows = Rows::new(Gated::new(client.post_unread("/query", request, STREAM_MAX + LOOKUP_MAX)?));
+    while let Some(event) = rows.next() {
         let event = event?;
         count += usize::from(matches!(event, Event::Row { .. } | Event::Text(_)));
         if count > ROWS_MAX || sink.is_gone() {
@@ -88,7 +90,10 @@ fn relay(client: &SqlClient, request: &Value, sink: &mut Sink) -> Result<bool, S
                 sink.event("row", &json!({ "cells": cells, "is_tombstone": is_tombstone }))
             }
             Event::Text(line) => sink.event("row", &json!({ "cells": [shortened(line)], "is_tombstone": false })),
-            Event::Idle | Event::End(_) => sink.send(":\n\n"),
+            Event::Idle | Event::End(_) => match rows.take_warning() {
+                Some(warning) => sink.event("warning", &warning.into()),
+                None => sink.send(":\n\n"),
+            },
         };
         if sent.is_err() {
             return Ok(false);

@@ -12,6 +12,7 @@ use super::pipeline::Pipeline;
 use super::row::Row;
 use super::turn::{Counters, Turn, Workspace};
 use crate::failure::Failure;
+use crate::incident::Place;
 use crate::plan::Plan;
 use crate::record::{Header, InputRecord, Output};
 use crate::state::State;
@@ -113,6 +114,12 @@ impl Query {
     /// Whether a push query has reached its `LIMIT`.
     pub fn is_complete(&self) -> bool {
         self.pipeline.sink.is_complete()
+    }
+
+    /// The last record that the query has taken.
+    #[doc(hidden)]
+    pub fn place(&self) -> Option<Place> {
+        self.space.place
     }
 
     /// The counts since the last call.

@@ -24,7 +24,9 @@ pub fn follow(service: &Arc<Service>) {
         ended.set();
         service.queries.stop_all();
         let reading_problem = outcome.clone().err();
-        service.update(|view| (view.metastore, view.writer, view.reading_problem) = (Arc::default(), None, reading_problem));
+        service.update(|view| {
+            (view.metastore, view.writer, view.reading_problem) = (service.processing_log.metastore(""), None, reading_problem)
+        });
         match outcome {
             Ok(()) => warn!(service.log, "the command topic was deleted, with all streams, tables and queries"),
             Err(_) => return error!(service.log, "this server runs no query until you restart it"),
@@ -70,7 +72,7 @@ fn is_replaced(service: &Service, client: &mut Client, topic_id: &str) -> bool {
 
 /// Returns when the topic with this id is gone.
 fn read(service: &Arc<Service>, client: &mut Client, topic_id: &str, ended: &Flag) -> Result<(), String> {
-    let mut metastore = Arc::new(Metastore::new(topic_id.to_owned()));
+    let mut metastore = service.processing_log.metastore(topic_id);
     let mut reader = Reader::new(OutOfRange::Fail).committed_only();
     reader.assign(
         [(TopicPartition { topic: service.settings.command_topic().as_str().into(), partition: 0 }, Committed::at(0))].into(),

@@ -65,7 +65,7 @@ impl Claim {
     /// `None` if the query has no author, or if the server lends its rights to all.
     pub fn of(deployed: &Deployed) -> Option<Claim> {
         let Deployed { query, deployment } = deployed;
-        let reads = deployed.inputs().map(|topic| (Operation::Read, topic.clone()));
+        let reads = deployed.inputs().filter(|topic| !is_own_log(deployed, topic)).map(|topic| (Operation::Read, topic.clone()));
         let writes = query.plan.sink.iter().map(|sink| &sink.topic).chain(&deployment.dead_letter_topic);
         let rights = reads.chain(writes.map(|topic| (Operation::Write, topic.clone()))).collect();
         Some(Claim { author: deployment.author.clone()?, basis: deployment.basis, rights })
@@ -138,7 +138,6 @@ impl Rights {
     }
 
     /// The topics among these that the author of a query may read now. Asks the brokers.
-    #[expect(dead_code, reason = "no query reads on behalf of its author yet")]
     pub fn readable(&self, service: &Service, deployed: &Deployed, topics: &[&str]) -> Result<BTreeSet<String>, String> {
         let all = topics.iter().map(ToString::to_string);
         let Some(claim) = Rights::claim(service, deployed).filter(|_| !topics.is_empty()) else { return Ok(all.collect()) };
@@ -181,6 +180,13 @@ impl Rights {
             }
         }
     }
+}
+
+/// Whether this is the processing log of the query's service. Its gate checks the author's right to each entry.
+fn is_own_log(deployed: &Deployed, topic: &str) -> bool {
+    // The name of a deployment is the service's prefix, and then at least this start of the query's id.
+    let id: String = deployed.query.id.chars().take(64).collect();
+    topic.strip_suffix("-processing-log").is_some_and(|prefix| deployed.deployment.name.starts_with(&format!("{prefix}-{id}")))
 }
 
 /// Checks all queries until the server stops. A standby does it too, so that its takeover need not wait.

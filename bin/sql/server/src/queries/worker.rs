@@ -4,7 +4,7 @@ use super::mailbox::Mailbox;
 use super::{Deployed, Report, Rights};
 use crate::commands::{CommandWriter, Metastore};
 use crate::error::ApiError;
-use crate::registry::SchemaRegistry;
+use crate::processing_log::{Gated, Reporter};
 use crate::service::Service;
 use crate::threads::{self, Flag, lock};
 use ottla_client::Driver;
@@ -85,9 +85,9 @@ impl Worker {
 
 impl Job {
     fn run(&self) {
-        let mut pause = PAUSES.0;
+        let (mut pause, mut reporter) = (PAUSES.0, Reporter::persistent(&self.service, &self.deployed));
         loop {
-            let end = catch_unwind(AssertUnwindSafe(|| self.attempt()));
+            let end = catch_unwind(AssertUnwindSafe(|| self.attempt(&mut reporter)));
             let is_new = match end.unwrap_or_else(|_| End::Failed(ApiError::bug().message)) {
                 End::Stopped => return,
                 End::Fenced => {
@@ -96,6 +96,9 @@ impl Job {
                 }
                 End::Failed(reason) => {
                     error!(self.log, "the query has stopped, and will start again"; "reason" => &reason);
+                    if self.writer.is_some() {
+                        reporter.report_failure(&reason);
+                    }
                     let mut report = lock(&self.report);
                     let had_run = report.error.is_none();
                     report.fail(&reason);
@@ -110,14 +113,15 @@ impl Job {
         }
     }
 
-    fn attempt(&self) -> End {
+    fn attempt(&self, reporter: &mut Reporter) -> End {
         let store = self.service.queries.stores.store(&self.store_name);
         let mut runner = if self.writer.is_some() {
             let (plan, settings) = self.deployed.prepare(&self.name);
-            Runner::active(plan, settings, SchemaRegistry::new(&self.service.settings), store)
+            Runner::active(plan, settings, Gated::for_author(&self.service, &self.deployed), store)
         } else {
             Runner::standby(&self.name, store)
         };
+        runner.quote_records(self.service.settings.processing_log.includes_rows);
         let earlier = lock(&self.report).status.counters;
         let (mut healthy_since, mut next_warning) = (Instant::now(), Instant::now());
         let mut delivery = None;
@@ -135,6 +139,7 @@ impl Job {
             if let Some(delivery) = delivery.take_if(|delivery| polled.is_ready() || delivery.is_over(&runner)) {
                 delivery.end(&mut runner);
             }
+            reporter.report_all(runner.take_incidents());
             self.publish(runner.status(), earlier, &mut healthy_since);
             if let Some(warning) = runner.take_warnings().first().filter(|_| Instant::now() >= next_warning) {
                 warn!(self.log, "{warning}");

@@ -1,6 +1,7 @@
 //! [`Settings`]: the checked settings of a server. They have ksqlDB's names where ksqlDB has the setting.
 
 mod endpoint;
+pub mod processing_log;
 pub mod properties;
 mod sources;
 #[cfg(test)]
@@ -51,7 +52,8 @@ const DEFAULTS: [(&str, &str); 17] = [
     ("security.protocol", "PLAINTEXT"),
 ];
 /// The starts of the names of settings that other packages read. Any of them may hold a secret.
-const FAMILIES: [&str; 5] = ["sasl.", "ssl.", "ksql.schema.registry.", "schema.registry.", "ottla.flink."];
+const FAMILIES: [&str; 6] =
+    ["sasl.", "ssl.", "ksql.schema.registry.", "schema.registry.", "ottla.flink.", processing_log::SECRET];
 /// The SASL mechanisms that take a name and a password.
 const MECHANISMS: [&str; 3] = ["SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN"];
 
@@ -63,6 +65,7 @@ fn is_of_server(name: &str) -> bool {
     let is_plain = name.chars().all(|letter| letter.is_ascii_alphanumeric() || "._-".contains(letter));
     DEFAULTS.iter().any(|(known, _)| *known == name)
         || (is_plain && FAMILIES.iter().any(|family| name.starts_with(family)))
+        || (is_plain && name.starts_with(processing_log::PREFIX))
         || is_provider_setting(name)
 }
 
@@ -90,16 +93,18 @@ pub struct Settings {
     pub query_defaults: Properties,
     pub flink: ottla_sql_flink::Settings,
     pub log: LogSettings,
+    pub processing_log: processing_log::ProcessingLog,
 }
 
 impl Settings {
     /// The error is a sentence without a full stop.
     pub fn read(sources: &Sources) -> Result<Settings, String> {
-        let (values, warnings) = sources.gather()?;
+        let (values, mut warnings) = sources.gather()?;
         let values = Values(values);
         let client = values.client()?;
         let advertised = Some("ksql.advertised.listener").filter(|name| !values.text(name).is_empty());
         Ok(Settings {
+            processing_log: values.processing_log(&mut warnings),
             warnings,
             bootstrap: values.bootstrap()?,
             listener: Endpoint::parse(values.text("listeners")).map_err(|why| format!("listeners {why}"))?,
@@ -131,7 +136,9 @@ impl Settings {
 
     /// The server's settings for `SHOW PROPERTIES`, without the values that may be secrets.
     pub fn shown(&self) -> BTreeMap<&str, &str> {
-        let is_harmless = |name: &str, value: &str| name.ends_with(".url") && !value.contains(['@', '?']);
+        let is_harmless = |name: &str, value: &str| {
+            name.starts_with(processing_log::PREFIX) || (name.ends_with(".url") && !value.contains(['@', '?']))
+        };
         let given = self.given().filter(|(name, _)| is_of_server(name));
         let given = given.map(|(name, value)| (name, if is_harmless(name, value) { value } else { "[hidden]" }));
         given.chain(DEFAULTS.iter().map(|(name, _)| (*name, self.values.text(name)))).collect()

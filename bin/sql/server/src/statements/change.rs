@@ -11,7 +11,7 @@ use crate::commands::{CommandWriter, Entry, Metastore};
 use crate::error::{ApiError, Code};
 use crate::limits::SQL_DEFINITIONS_MAX;
 use crate::queries::{self, Deployed, Rights, flink, is_for_flink};
-use crate::settings::{INTERNAL_PREFIX, PERSISTENT_QUERIES};
+use crate::settings::PERSISTENT_QUERIES;
 use crate::topics::{self, Definition};
 use crate::user::User;
 use ottla_core::security::Operation;
@@ -28,17 +28,30 @@ pub fn authorize(session: &Session, catalog: &Catalog, change: &Change) -> Resul
     let writes = || change.writes.iter().chain(&dead_letters);
     let created = change.create_topics.iter().map(|topic| &topic.name);
     writes().chain(created).chain(&change.delete_topics).try_for_each(|topic| check_not_internal(topic))?;
-    session.user.require(Operation::Read, &change.reads)?;
+    session.user.require(Operation::Read, session.service.processing_log.others(&change.reads))?;
     session.service.queries.rights.meet(&session.user);
     session.user.require(Operation::Write, writes())?;
     session.user.require(Operation::Delete, &change.delete_topics)?;
     makers::authorize(session, catalog, &change.applied)?;
     check_limits(session, catalog, change)?;
-    check_flink(catalog, change)
+    check_flink(catalog, change)?;
+    change.applied.started.as_deref().map_or(Ok(()), |query| check_reader_of_log(session, query))
+}
+
+/// The gate of the processing log works only in this server, and only for one user.
+fn check_reader_of_log(session: &Session, query: &PersistentQuery) -> Result<(), ApiError> {
+    if !session.service.processing_log.is_among(query.plan.inputs.iter().map(|input| &input.topic)) {
+        return Ok(());
+    }
+    if query.plan.sink.is_none() || is_for_flink(&query.plan, &query.properties) {
+        let error = Error::new("Neither a source table nor Flink can read the processing log.");
+        return Err(error.with_hint("Copy the entries with CREATE STREAM … AS SELECT and the engine 'embedded'.").into());
+    }
+    crate::processing_log::prepare(&session.service)
 }
 
 pub fn check_not_internal(topic: &str) -> Result<(), ApiError> {
-    if topic.starts_with(INTERNAL_PREFIX) {
+    if ottla_client::internal::topic(topic).is_some() {
         return Err(Error::new(format!("Only the SQL server may change the topic {topic}."))
             .with_hint("Choose another topic.")
             .into());

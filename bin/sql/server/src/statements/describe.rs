@@ -3,6 +3,7 @@
 use super::fields::{self, kind_name, merge, window_name};
 use super::{Session, Visibility, show};
 use crate::error::ApiError;
+use crate::processing_log::Tally;
 use crate::queries::{self, Deployed};
 use ottla_core::security::Operation;
 use ottla_sql_engine::{Source, SourceKind};
@@ -28,7 +29,7 @@ impl From<bool> for Detail {
 pub fn one(session: &Session, name: &Name, detail: Detail) -> Result<Value, ApiError> {
     let visibility = Visibility::of(&session.service, &session.user)?;
     let source = visibility.metastore.catalog.find_source(name)?;
-    session.user.require(Operation::Describe, [&source.topic])?;
+    session.user.require(Operation::Describe, session.service.processing_log.others([&source.topic]))?;
     Ok(json!({ "@type": "sourceDescription", "sourceDescription": describe(session, &visibility, source, detail)? }))
 }
 
@@ -66,7 +67,9 @@ fn describe(session: &Session, visibility: &Visibility, source: &Source, detail:
     let readers: Vec<Deployed> = visibility.queries().filter(|one| one.query.plan.sources().any(is_it)).collect();
     let writers: Vec<Deployed> = visibility.queries().filter(|one| one.query.plan.sink.iter().any(is_it)).collect();
     let list = |queries: &[Deployed]| Value::from_iter(queries.iter().map(|one| show::query(session, one)));
-    let topic = session.user.topic(&source.topic)?;
+    let is_log = source.topic == session.service.processing_log.topic;
+    let topic =
+        if is_log { session.service.own.topic(&source.topic).unwrap_or_default() } else { session.user.topic(&source.topic)? };
     let short = json!({
         "name": source.name,
         "type": kind_name(source.kind),
@@ -98,9 +101,10 @@ fn figures(session: &Session, readers: &[Deployed], writers: &[Deployed]) -> Val
         queries.iter().for_each(|one| sum += session.service.queries.report(one).status.counters);
         sum
     });
+    let [unread, unwritten] = [read, written].map(|counters| Tally::from(counters).total());
     json!({
         "statistics": format!("consumer-total-messages: {} total-messages: {}", read.records_in, written.records_out),
-        "errorStats": format!("consumer-failed-messages: {}", read.bad_records),
+        "errorStats": format!("consumer-failed-messages: {unread} failed-messages: {unwritten}"),
         "queryOffsetSummaries": Value::from_iter(writers.iter().filter_map(|one| offsets(session, one))),
     })
 }

@@ -4,6 +4,7 @@ use super::Session;
 use super::fields::{self, merge};
 use crate::commands::Metastore;
 use crate::error::ApiError;
+use crate::processing_log::Tally;
 use crate::queries::{Deployed, Report, flink, is_for_flink};
 use crate::streams::Transient;
 use ottla_core::security::Operation;
@@ -19,7 +20,8 @@ pub fn entity(description: Value) -> Value {
 }
 
 pub fn statement(session: &Session, metastore: &Metastore, statement: &Statement, plan: &Arc<Plan>) -> Result<Value, ApiError> {
-    session.user.require(Operation::Describe, plan.sources().chain(&plan.sink).map(|source| &source.topic))?;
+    let topics = plan.sources().chain(&plan.sink).map(|source| &source.topic);
+    session.user.require(Operation::Describe, session.service.processing_log.others(topics))?;
     if let Some(deployed) = metastore.queries().find(|deployed| Arc::ptr_eq(&deployed.query.plan, plan)) {
         return persistent_query(session, &deployed).map(entity);
     }
@@ -36,6 +38,7 @@ pub fn statement(session: &Session, metastore: &Metastore, statement: &Statement
 pub fn persistent_query(session: &Session, deployed: &Deployed) -> Result<Value, ApiError> {
     let (query, report) = (&deployed.query, session.service.queries.report(deployed));
     let counters = report.status.counters;
+    let progress = json!({ "recordsIn": counters.records_in, "recordsOut": counters.records_out, "lag": report.status.lag });
     let mut own = json!({
         "queryType": "PERSISTENT",
         "queryErrors": errors(session, deployed, &report),
@@ -43,12 +46,7 @@ pub fn persistent_query(session: &Session, deployed: &Deployed) -> Result<Value,
         "author": session.service.metastore().authors.get(&query.id),
         "deadLetterTopic": deployed.deployment.dead_letter_topic,
         "engine": deployed.engine(),
-        "metrics": {
-            "recordsIn": counters.records_in,
-            "recordsOut": counters.records_out,
-            "badRecords": counters.bad_records,
-            "lag": report.status.lag,
-        },
+        "metrics": merge(Tally::from(counters).to_json(), progress),
     });
     if deployed.is_on_flink() {
         own["executionPlan"] = json!(flink::job(&session.service, deployed)?.to_string());
@@ -59,7 +57,9 @@ pub fn persistent_query(session: &Session, deployed: &Deployed) -> Result<Value,
 }
 
 pub fn push_query(session: &Session, query: &Transient) -> Value {
-    merge(describe(query.plan.as_deref(), &query.statement, &query.overrides), running(session, &query.id, "RUNNING"))
+    let mut description = describe(query.plan.as_deref(), &query.statement, &query.overrides);
+    description["metrics"] = session.service.processing_log.tally(&query.id).to_json();
+    merge(description, running(session, &query.id, "RUNNING"))
 }
 
 fn running(session: &Session, id: &str, state: &str) -> Value {
@@ -69,7 +69,11 @@ fn running(session: &Session, id: &str, state: &str) -> Value {
 impl Session {
     /// The text of a query's error may quote a record, so it needs the right to read.
     pub fn readable_error<'a>(&self, deployed: &Deployed, message: &'a str) -> &'a str {
-        match self.user.require(Operation::Read, deployed.inputs()) {
+        let log = &self.service.processing_log;
+        if log.is_among(deployed.inputs()) && self.user.name.is_some() && self.user.name != deployed.deployment.author {
+            return "Only the author of a query over the processing log can see its error.";
+        }
+        match self.user.require(Operation::Read, log.others(deployed.inputs())) {
             Ok(()) => message,
             Err(_) => "Only a user who may read the query's inputs can see this error.",
         }

@@ -4,6 +4,7 @@ use super::describe::{self, Detail};
 use super::fields::{kind_name, merge, schema};
 use super::{Session, Visibility, explain};
 use crate::error::ApiError;
+use crate::processing_log::Tally;
 use crate::queries::Deployed;
 use crate::settings::properties;
 use crate::streams::Transient;
@@ -84,10 +85,12 @@ pub fn query(session: &Session, deployed: &Deployed) -> Value {
         "sinks": Value::from_iter(sink.iter().map(|sink| sink.name.as_str())),
         "sinkKafkaTopics": Value::from_iter(sink.iter().map(|sink| sink.topic.as_str())),
         "queryType": "PERSISTENT",
+        "pauseReason": report.pause.as_ref().map(|(reason, _)| reason),
         "state": state,
         "statusCount": { state: 1 },
         "engine": deployed.engine(),
         "lag": report.status.lag,
+        "failedRows": Tally::from(report.status.counters).total(),
     })
 }
 

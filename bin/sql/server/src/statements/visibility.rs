@@ -14,17 +14,26 @@ pub struct Visibility {
     pub metastore: Arc<Metastore>,
     /// The topics that the user may describe.
     topics: BTreeSet<String>,
+    lists_log: bool,
 }
 
 impl Visibility {
     pub fn of(service: &Service, user: &User) -> Result<Visibility, ApiError> {
         let metastore = service.metastore();
         let all: Vec<&str> = metastore.catalog.sources().map(|source| source.topic.as_str()).collect();
-        Ok(Visibility { topics: user.allowed(Operation::Describe, &all)?, metastore })
+        let (mut topics, log) = (user.allowed(Operation::Describe, &all)?, &service.processing_log);
+        topics.insert(log.topic.clone());
+        Ok(Visibility {
+            topics,
+            metastore,
+            lists_log: service.settings.processing_log.is_always_listed || log.has_topic.is_set(),
+        })
     }
 
     pub fn sources(&self, kind: SourceKind) -> impl Iterator<Item = &Arc<Source>> {
-        self.metastore.catalog.sources().filter(move |source| source.kind == kind && self.topics.contains(&source.topic))
+        let all =
+            self.metastore.catalog.built_in().filter(|_| self.lists_log).into_iter().chain(self.metastore.catalog.sources());
+        all.filter(move |source| source.kind == kind && self.topics.contains(&source.topic))
     }
 
     pub fn queries(&self) -> impl Iterator<Item = Deployed> {

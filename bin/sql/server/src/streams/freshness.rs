@@ -33,3 +33,13 @@ fn failure(session: &Session, deployed: &Deployed) -> Option<String> {
         Some(format!("The query {} is in the state {}: {cause}", deployed.query.id, report.state(deployed)))
     })
 }
+
+/// A sentence for a warning, if the query does not work at the moment.
+pub fn standstill(session: &Session, deployed: &Deployed) -> Option<String> {
+    let (id, report) = (&deployed.query.id, session.service.queries.report(deployed));
+    let how = match report.state(deployed) {
+        "RUNNING" => report.status.problem.map(|_| "waits".to_owned())?,
+        state => format!("is in the state {state}"),
+    };
+    Some(format!("Rows may be old or missing, because the query {id} {how}. See EXPLAIN {id}."))
+}

@@ -10,6 +10,7 @@ mod print;
 mod rows;
 mod select;
 mod transients;
+mod warnings;
 
 pub use inserts::insert_rows;
 pub use outlet::{Framing, Outlet};

@@ -3,6 +3,7 @@
 use super::rows::Rows;
 use super::{Framing, Outlet};
 use crate::error::ApiError;
+use crate::processing_log::{self, Gated};
 use crate::statements::Session;
 use crate::topics;
 use ottla_client::{Committed, EARLIEST, Flow, Found, LATEST, OutOfRange, Reader, printable};
@@ -18,9 +19,11 @@ use std::time::{Duration, UNIX_EPOCH};
 const FETCH_BYTES: i32 = 1024 * 1024;
 
 pub fn print(session: &Session, text: &str, print: &Print, outlet: &mut Outlet) -> Result<(), ApiError> {
-    check_topic(session, &print.topic)?;
+    let gate = Gated::for_user(session).gate(&print.topic);
+    if gate.is_some() { processing_log::prepare(&session.service) } else { check_topic(session, &print.topic) }?;
+    let user = if gate.is_some() { &session.service.own } else { &session.user };
     let open = session.service.transients.open(session, text, None, outlet)?;
-    let starts = topics::offsets(&session.user, &print.topic, if print.from_beginning { EARLIEST } else { LATEST })?;
+    let starts = topics::offsets(user, &print.topic, if print.from_beginning { EARLIEST } else { LATEST })?;
     let mut reader = Reader::new(OutOfRange::ContinueAt(EARLIEST)).committed_only().response_bytes(FETCH_BYTES);
     reader.assign(starts.into_iter().map(|(at, offset)| (at, Committed::at(offset))).collect());
     if outlet.framing == Framing::Wrapped {
@@ -32,17 +35,27 @@ pub fn print(session: &Session, text: &str, print: &Print, outlet: &mut Outlet) 
     let registry = session.registry.for_user(&session.user);
     let mut printer = Printer { rows, registry: &*registry, formats: [""; 2] };
     printer.rows.begin();
-    let (mut client, mut seen, mut left) = (session.user.client(), 0_u64, print.limit.unwrap_or(u64::MAX));
+    let (mut client, mut seen, mut left) = (user.client(), 0_u64, print.limit.unwrap_or(u64::MAX));
     while left > 0 && !printer.rows.outlet.is_over() {
         session.user.confirm()?;
+        let mut outcome = Ok(());
         reader.poll(&mut client, &mut |found| {
+            let opened = match gate.as_ref().map(|gate| gate.open(found.record.value.unwrap_or_default())).transpose() {
+                Ok(Some(None)) => return Flow::More,
+                Ok(opened) => opened.flatten(),
+                Err(error) => {
+                    outcome = Err(error);
+                    return Flow::Enough;
+                }
+            };
             if seen.is_multiple_of(print.interval.unwrap_or(1)) {
-                printer.print(found);
+                printer.print(found, opened.as_deref().or(found.record.value));
                 left -= 1;
             }
             seen += 1;
             if left > 0 && !printer.rows.outlet.is_over() { Flow::More } else { Flow::Enough }
         })?;
+        outcome?;
         printer.rows.outlet.keep_alive();
     }
     Ok(())
@@ -66,8 +79,8 @@ struct Printer<'a> {
 }
 
 impl Printer<'_> {
-    fn print(&mut self, found: &Found<'_>) {
-        let (key, value) = (self.decode(0, found.record.key), self.decode(1, found.record.value));
+    fn print(&mut self, found: &Found<'_>, value: Option<&[u8]>) {
+        let (key, value) = (self.decode(0, found.record.key), self.decode(1, value));
         let time = u64::try_from(found.timestamp).ok().and_then(|ms| UNIX_EPOCH.checked_add(Duration::from_millis(ms)));
         let time = time.map_or_else(|| "N/A".to_owned(), |time| datetime::format(time, "yyyy/MM/dd HH:mm:ss.SSS Z"));
         let line = format!("rowtime: {time}, key: {key}, value: {value}, partition: {}", found.at.partition);

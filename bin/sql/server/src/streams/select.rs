@@ -1,9 +1,12 @@
-//! Runs `SELECT`. A push query reads topics with the user's own login. A pull query reads the committed state of a table.
+//! Runs `SELECT`. A push query reads topics with the user's own login, unless it reads the processing log. A pull query reads the
+//! committed state of a table.
 
 use super::rows::Rows;
+use super::warnings::Watched;
 use super::{Outlet, freshness};
 use crate::commands::Metastore;
 use crate::error::{ApiError, Code};
+use crate::processing_log::{self, Gated};
 use crate::queries::seed;
 use crate::settings::properties::{self, OFFSET_RESET};
 use crate::statements::Session;
@@ -24,33 +27,46 @@ use std::time::{Duration, Instant};
 const RESTORE_WAIT: Duration = Duration::from_secs(15);
 
 pub fn push(session: &Session, text: &str, plan: &Arc<Plan>, outlet: &mut Outlet) -> Result<(), ApiError> {
-    session.user.require(Operation::Read, plan.inputs.iter().map(|input| &input.topic))?;
-    let open = session.service.transients.open(session, text, Some(plan), outlet)?;
+    let (service, inputs) = (&session.service, Vec::from_iter(plan.inputs.iter().map(|input| input.topic.clone())));
+    let authorize = || session.user.require(Operation::Read, service.processing_log.others(&inputs));
+    authorize()?;
+    let reads_log = service.processing_log.is_among(&inputs);
+    if reads_log {
+        processing_log::prepare(service)?;
+    }
+    let open = service.transients.open(session, text, Some(plan), outlet)?;
     let from_start = properties::get(&session.properties(), OFFSET_RESET) == "earliest";
-    let mut query = PushQuery::new(plan.clone(), from_start, seed(), session.registry.clone());
+    let mut query = PushQuery::new(plan.clone(), from_start, seed(), Gated::for_user(session));
     outlet.final_message = Some("Query Completed");
-    let mut rows = Rows { outlet, query_id: Some(&open.id), columns: plan.columns(), key_columns: &[], warning: None };
-    let outcome = Driver::default().run(&mut session.user.client(), |exchange| {
-        if let Err(error) = session.user.confirm() {
+    let rows = Rows { outlet, query_id: Some(&open.id), columns: plan.columns(), key_columns: &[], warning: None };
+    let (mut watched, mut authorized) = (Watched::new(session, rows, &open.id, inputs.clone(), None), Instant::now());
+    // With the server's own login, the brokers don't check the user's rights on the other inputs of a join.
+    let mut client = if reads_log { service.own.client() } else { session.user.client() };
+    let outcome = Driver::default().run(&mut client, |exchange| {
+        let is_due = reads_log && authorized.elapsed() >= CONFIRM_EVERY;
+        if let Err(error) = if is_due { authorize().map(|()| authorized = Instant::now()) } else { session.user.confirm() } {
             return Poll::Ready(Ok(Err(error)));
         }
-        let had_warning = rows.warning.is_some();
-        let polled = query.poll(exchange, now_ms(), &mut rows).map_err(|why| Code::Internal.error(why));
+        let had_warning = watched.rows.warning.is_some();
+        let polled = query.poll(exchange, now_ms(), &mut watched).map_err(|why| Code::Internal.error(why));
         // A client may insert a row as soon as it has the header, and expects to see that row.
         if query.is_positioned() {
-            rows.begin();
+            watched.rows.begin();
         }
-        if let Some(warning) = rows.warning.as_ref().filter(|_| !had_warning) {
-            warn!(session.service.log, "{warning}"; "query" => &open.id);
+        if let Some(warning) = watched.rows.warning.as_ref().filter(|_| !had_warning) {
+            warn!(service.log, "{warning}"; "query" => &open.id);
         }
-        rows.outlet.keep_alive();
-        if rows.outlet.is_over() { Poll::Ready(Ok(Ok(()))) } else { polled.map(Ok) }
+        if !plan.is_bounded {
+            watched.tick();
+        }
+        watched.rows.outlet.keep_alive();
+        if watched.rows.outlet.is_over() { Poll::Ready(Ok(Ok(()))) } else { polled.map(Ok) }
     });
     outcome??;
-    rows.begin();
     if query.is_limit_reached() {
-        outlet.final_message = Some("Limit Reached");
+        watched.rows.outlet.final_message = Some("Limit Reached");
     }
+    watched.finish();
     Ok(())
 }
 
@@ -65,9 +81,11 @@ pub fn pull(session: &Session, metastore: &Metastore, mut pull: Pull, outlet: &m
     let check = || freshness::require_running(session, metastore, &keeper, &table.name);
     check()?;
     let (columns, key_columns) = (pull.columns.clone(), pull.key_columns.clone());
-    let mut rows = Rows { outlet, query_id: None, columns: &columns, key_columns: &key_columns, warning: None };
+    let rows = Rows { outlet, query_id: None, columns: &columns, key_columns: &key_columns, warning: None };
+    let mut watched = Watched::new(session, rows, &format!("pull_{}", seed()), vec![table.topic.clone()], Some(keeper.clone()));
     let mut authorized = Instant::now();
-    while !rows.outlet.is_over() {
+    while !watched.rows.outlet.is_over() {
+        let _cached = crate::memory::Forgotten::from_here();
         // Each page has the newest rows, and a slow reader can make the query last.
         if authorized.elapsed() >= CONFIRM_EVERY {
             authorized = Instant::now();
@@ -77,9 +95,10 @@ pub fn pull(session: &Session, metastore: &Metastore, mut pull: Pull, outlet: &m
         let Some(page) = pull.next_page(&mut state, now_ms()).map_err(|failure| Code::Internal.error(failure))? else { break };
         // The store can't reuse space while a snapshot lasts, and the reader may be slow.
         drop(state);
-        page.into_iter().for_each(|values| rows.row(ResultRow { values, is_tombstone: false }));
+        watched.take(pull.take_incidents());
+        page.into_iter().for_each(|values| watched.row(ResultRow { values, is_tombstone: false }));
     }
-    rows.begin();
+    watched.finish();
     Ok(())
 }
 
