@@ -111,6 +111,9 @@ DIFFERENCES: dict[str, Callable[[Outcome], bool]] = {
     "a broken array contains nothing": lambda of: "no JSON" in of.facts and of.ottla == "false",
     "Ottla reads a URL or a host that Java refuses": lambda of: of.java is None and bool({"no URL", "no host"} & set(of.facts)),
     "%26 stays in a parameter": lambda of: of.name == "URL_EXTRACT_PARAMETER" and "%26" in of.arguments[0],
+    "Java takes %+a for an escape": lambda of: of.name == "URL_DECODE_PARAM" and bool(re.search("%[+-]", of.arguments[0])) and of.ottla is None,
+    "bytes that are no UTF-8 give more marks": lambda of: "utf8" in of.arguments[1:]
+        and re.sub("\ufffd+", "?", str(of.java)) == re.sub("\ufffd+", "?", str(of.ottla)),
     "base64 has no line breaks": lambda of: of.name == "FROM_BYTES" and str(of.java).replace("\r\n", "") == of.ottla,
 }
 

@@ -65,7 +65,9 @@ public class Reference {
                 boolean hasDate = Stream.of(ChronoField.values()).anyMatch(field -> field.isDateBased() && parsed.isSupported(field));
                 yield hasDate ? null : LocalTime.from(parsed).toNanoOfDay() / 1_000_000;
             }
-            case "PARSE_TIMESTAMP", "STRINGTOTIMESTAMP", "TIMESTAMP_FORMAT" -> timestamp(a, b, ZoneId.of(c == null ? "UTC" : c));
+            case "PARSE_TIMESTAMP", "STRINGTOTIMESTAMP" -> timestamp(a, b, ZoneId.of(c == null ? "UTC" : c));
+            // Kafka Streams skips a record from before 1970.
+            case "TIMESTAMP_FORMAT" -> Optional.of(timestamp(a, b, ZoneId.of("UTC"))).filter(ms -> ms >= 0).orElse(null);
             case "CONVERT_TZ" -> {
                 long ms = Long.parseLong(a);
                 if (changesSoon(ms, ZoneId.of(b)) || changesSoon(ms, ZoneId.of(c))) facts.add("clocks change");

@@ -106,9 +106,11 @@ impl Fields {
                 }
                 Part::Name(letter, names) => {
                     let is_next = |name: &&str| rest.get(..name.len()).is_some_and(|start| start.eq_ignore_ascii_case(name));
-                    let (name, number) = names.split(',').zip(1..).find_map(|(name, number)| {
-                        Some(([name, name.get(..3).unwrap_or(name)].into_iter().find(is_next)?, number))
-                    })?;
+                    let short = if matches!(letter, 'G' | 'a') { 1 } else { 3 };
+                    let (name, number) = names
+                        .split(',')
+                        .zip(1..)
+                        .find_map(|(name, number)| Some(([name, &name[..short]].into_iter().find(is_next)?, number)))?;
                     fields.values.push((letter, number));
                     &rest[name.len()..]
                 }
