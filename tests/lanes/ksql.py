@@ -7,10 +7,12 @@
 
 The cases have a licence of their own, so they are not in this repository.
 """
+import json
 import os
 import re
 import subprocess
 import sys
+import tempfile
 from pathlib import Path
 
 from brokers import ROOT, binary, main, say
@@ -22,6 +24,7 @@ CASES = Path(os.environ.get("KSQL_CASES") or Path(ROOT).parent / "shared/golden/
 PERCENT_OF_ALL, PERCENT_OF_FILE = 95, 90
 TABLE_ROW = re.compile(r"(?m)^(\S+) +(\d+) of (\d+) +(\d+) of (\d+)$")
 FAILED_CASE = re.compile(r"(?m)^>>>>> Test failed: (.*)$")
+LACKING_CASE = re.compile(r"(?m)^>>> Passed but for final rows that ksqlDB loses: (.*)$")
 MISNAMED = "it expects a null under a name that its query does not select"
 EXPONENT = "it expects an integer for a DOUBLE, which Ottla writes with an exponent, as Java does"
 ON_PURPOSE = {
@@ -33,12 +36,48 @@ ON_PURPOSE = {
     "function.jsonl: least/test implicit casting to double": EXPONENT,
     "join-table.jsonl: group-by/windowed join with window bounds": "Ottla allows WINDOWSTART over a join",
 }
+# These cases of window.jsonl record that ksqlDB loses a final row. Each lost row is its key, start, end, count and timestamp.
+LOST_WINDOWS = {
+    "suppress/should include out of order events before window end plus grace period passes": [("k1", 0, 2, 4, 1)],
+    "suppress/should drop out of order event after window end plus grace period passes": [("k1", 0, 2, 4, 1)],
+    "suppress/should handle null values": [("k1", 0, 2, 1, 1)],
+    "suppress/should support final results for tumbling windows": [("k1", 0, 2, 4, 1)],
+    "suppress/should support final results for hopping windows": [("k1", 2, 7, 3, 6)],
+    "suppress/should suppress multiple keys": [("k1", 0, 2, 2, 1), ("k2", 0, 2, 2, 1)],
+    "suppress/should suppress after a filter WHERE clause": [("k1", 0, 2, 1, 0)],
+}
 
 
 def run_cases(files: list[Path], *flags: str) -> str:
     done = subprocess.run([binary(), "sql", "test", *flags, "--cases", *files], capture_output=True, text=True, timeout=900)
     expect(done.returncode in (0, 1), f"ottla sql test ended with {done.returncode}:\n{done.stdout}{done.stderr}")
     return done.stdout
+
+
+def with_lost_windows(file: Path, folder: Path) -> Path:
+    """A copy of the file, whose cases also expect the rows that ksqlDB loses."""
+    lines = file.read_bytes().splitlines()
+    for at, line in enumerate(lines):
+        case = json.loads(line)
+        for key, start, end, count, timestamp in LOST_WINDOWS.get(case["id"], []):
+            window = {"start": start, "end": end, "type": "time"}
+            row = {"topic": "OUTPUT", "key": key, "value": {"COUNT": count}, "timestamp": timestamp, "window": window}
+            case["outputs"].append(row)
+            case["outputs"].sort(key=lambda row: row["window"]["start"])
+            lines[at] = json.dumps(case).encode()
+    copy = folder / file.name
+    copy.write_bytes(b"\n".join(lines) + b"\n")
+    return copy
+
+
+def check_lost_windows(report: str) -> None:
+    """Only the known cases may lack final rows, and they must pass exactly once they have them."""
+    known, found = {f"window.jsonl: {name}" for name in LOST_WINDOWS}, set(LACKING_CASE.findall(report))
+    expect(found == known, f"other cases than the known ones lack final rows: {sorted(found ^ known)}")
+    with tempfile.TemporaryDirectory() as folder:
+        completed = run_cases([with_lost_windows(CASES / "window.jsonl", Path(folder))])
+    wrong = known & {*FAILED_CASE.findall(completed), *LACKING_CASE.findall(completed)}
+    expect(not wrong, f"with their lost rows added, these cases do not pass: {sorted(wrong)}\n{completed}")
 
 
 def check_share(subject: str, passed: int, count: int, percent: int) -> None:
@@ -52,6 +91,7 @@ def cases() -> None:
         return
     report = run_cases(files)
     say(report)
+    check_lost_windows(report)
     for name in sorted(ON_PURPOSE.keys() & FAILED_CASE.findall(report)):
         say(f"{name} fails on purpose, and counts as failed: {ON_PURPOSE[name]}.")
     table = {name: [int(count) for count in counts] for name, *counts in TABLE_ROW.findall(report)}

@@ -34,6 +34,9 @@ pub struct Case {
     pub fails: Option<Fails>,
     pub sources: Vec<SourceEntry>,
     pub topics_after: Vec<TopicEntry>,
+    /// The outputs lack the final rows that ksqlDB loses.
+    #[serde(skip)]
+    pub sets_aside_lost_windows: bool,
 }
 
 /// The way in which a case must fail.
@@ -109,7 +112,8 @@ impl Case {
         }
         let is_exact = self.property(EXACT_COMPARISON).is_none_or(|value| value != "false");
         let fractions = if is_exact { Fractions::Decimals } else { Fractions::Doubles };
-        outcome::check(sandbox, &self.outputs, Rules { fractions, zero_is_any_time: self.inputs.is_empty() })?;
+        let (zero_is_any_time, sets_aside_lost_windows) = (self.inputs.is_empty(), self.sets_aside_lost_windows);
+        outcome::check(sandbox, &self.outputs, Rules { fractions, zero_is_any_time, sets_aside_lost_windows })?;
         self.sources.iter().try_for_each(|source| source.check(&sandbox.catalog))?;
         self.topics_after.iter().try_for_each(|topic| topic.check(&sandbox.cluster))
     }

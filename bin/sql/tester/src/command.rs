@@ -106,15 +106,24 @@ impl Run<'_> {
     }
 
     fn cases(&mut self, paths: &[PathBuf]) -> Result<Count, String> {
-        let mut tally = Tally::default();
+        let (mut tally, mut with_lost_windows) = (Tally::default(), 0);
         for path in paths {
             let (text, mut with_outputs, mut must_fail) = (read(path)?, Count::default(), Count::default());
             for (number, json) in (1..).zip(json_file::cases(&text).map_err(in_file(path))?) {
                 // A case with a wrong field fails alone.
                 let (case, verdict) = match json_file::parse::<Case>(json.get()) {
                     Ok(case) if !case.id.contains(self.filter) => continue,
-                    Ok(case) => {
-                        let verdict = self.in_each_format(&case, json.get());
+                    Ok(mut case) => {
+                        let mut verdict = self.in_each_format(&case, json.get());
+                        case.sets_aside_lost_windows = verdict.is_err();
+                        if verdict.is_err() && self.in_each_format(&case, json.get()).is_ok() {
+                            (verdict, with_lost_windows) = (Ok(()), with_lost_windows + 1);
+                            self.print(&format!(
+                                ">>> Passed but for final rows that ksqlDB loses: {}: {}",
+                                name_of(path),
+                                case.id
+                            ))?;
+                        }
                         (case, verdict)
                     }
                     Err(reason) => {
@@ -128,7 +137,11 @@ impl Run<'_> {
             }
             tally.0.push((name_of(path), with_outputs, must_fail));
         }
-        self.print(&tally.to_string()).map(|()| tally.total())
+        self.print(&tally.to_string())?;
+        if with_lost_windows > 0 {
+            self.print(&format!("In {with_lost_windows} of the passed cases, Ottla also writes final rows that ksqlDB loses."))?;
+        }
+        Ok(tally.total())
     }
 
     fn in_each_format(&self, case: &Case, json: &str) -> Result<(), String> {
@@ -137,6 +150,7 @@ impl Run<'_> {
         }
         case.format.iter().try_for_each(|format| {
             let variant = json_file::parse::<Case>(&json.replace("{FORMAT}", format));
+            let variant = variant.map(|variant| Case { sets_aside_lost_windows: case.sets_aside_lost_windows, ..variant });
             variant.and_then(|variant| variant.judge(self.options)).map_err(|reason| format!("With {format}: {reason}"))
         })
     }

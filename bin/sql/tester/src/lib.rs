@@ -11,6 +11,7 @@ mod command;
 mod fault;
 mod json_file;
 mod limits;
+mod lost_windows;
 mod node;
 mod outcome;
 mod record;

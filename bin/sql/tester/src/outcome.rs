@@ -12,13 +12,15 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
-/// The two rules that differ between cases.
+/// The rules that differ between cases.
 #[derive(Clone, Copy)]
 pub struct Rules {
     /// The meaning of fractions in the format `JSON`.
     pub fractions: Fractions,
     /// An expected timestamp of 0 matches any. `INSERT` takes the clock's time.
     pub zero_is_any_time: bool,
+    /// The final rows that ksqlDB loses do not count.
+    pub sets_aside_lost_windows: bool,
 }
 
 /// Checks each topic that `outputs` names.
@@ -26,6 +28,8 @@ pub fn check(sandbox: &Sandbox, outputs: &[Record], rules: Rules) -> Result<(), 
     let (cluster, registry): (_, Arc<dyn Registry>) = (&sandbox.cluster, sandbox.cluster.registry.clone());
     for topic in outputs.iter().map(|record| &record.topic).collect::<BTreeSet<_>>() {
         let (source, places) = (cluster.source_of(topic)?, &cluster.topics[topic].places);
+        let counts = |at: &usize| !(rules.sets_aside_lost_windows && cluster.log[*at].is_lost_by_ksqldb);
+        let places: Vec<usize> = places.iter().copied().filter(counts).collect();
         let records: Vec<&Record> = outputs.iter().filter(|record| record.topic == *topic).collect();
         for index in 0..records.len().max(places.len()) {
             let place = format!("Record {} of the topic '{topic}'", index + 1);

@@ -69,6 +69,7 @@ impl Record {
             key,
             value,
             headers: self.header_bytes()?,
+            is_lost_by_ksqldb: false,
         })
     }
 

@@ -1,6 +1,7 @@
 //! [`Running`]: a persistent query in a test, with its state and its place in the log. All records are in partition 0.
 
 use crate::limits::LOG_BYTES_MAX;
+use crate::lost_windows::{is_lost, window_at_risk};
 use ottla_sql_engine::{
     Context, Failure, Header, InputRecord, MemoryState, Output, OutputRecord, PersistentQuery, Query, State, StateError,
     StateRead,
@@ -26,6 +27,8 @@ pub struct Stored {
     pub key: Option<Vec<u8>>,
     pub value: Option<Vec<u8>>,
     pub headers: Vec<(Vec<u8>, Option<Vec<u8>>)>,
+    /// The record is a final row that ksqlDB would not have written.
+    pub is_lost_by_ksqldb: bool,
 }
 
 impl Stored {
@@ -118,12 +121,17 @@ impl Running {
             value,
             headers: &headers,
         };
+        let at_risk = window_at_risk(&self.definition.plan).map(|window| (window, self.query.event_time(&record)));
         self.query.process(&record, &mut Context { state: &mut self.state, output: &mut results, now_ms })?;
         loop {
             if self.state.changelog.is_some() {
                 self.restart()?;
             }
             if !self.query.is_busy() || results.bytes > LOG_BYTES_MAX {
+                for result in &mut results.records {
+                    let key = result.key.as_deref().unwrap_or_default();
+                    result.is_lost_by_ksqldb = at_risk.is_some_and(|(window, time)| is_lost(window, time, key));
+                }
                 return Ok(results);
             }
             self.query.resume(&mut Context { state: &mut self.state, output: &mut results, now_ms })?;
