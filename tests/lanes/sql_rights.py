@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
-"""Part of the lane `sql_kafka`: logins, ACLs, dead letters and a standby of the SQL server, against Apache Kafka.
+"""Part of the lane `sql_kafka`: logins, ACLs, lost rights, dead letters and a standby of the SQL server, against Apache Kafka.
 
-The server's user has only the rights that the book lists. With `--ottla`, the same runs against our broker.
+The server's user has only the rights that the book lists, and at first may not describe the cluster.
+With `--ottla`, the same runs against our broker.
 """
 import os
 import sys
@@ -44,6 +45,11 @@ def log_in(cluster: Cluster, user: str) -> None:
     os.environ["OTTLA_CLIENT_CONFIG"] = str(file)
 
 
+def acl(cluster: Cluster, words: str) -> None:
+    """Changes ACLs as the super user."""
+    call("env", "-u", "OTTLA_CLIENT_CONFIG", binary(), "acl", *words.split(), "--bootstrap-server", cluster.bootstrap)
+
+
 def check_refusals(server: SqlServer) -> None:
     for user, password, statement, expected in [
         ("bob", "ann-secret", "SHOW STREAMS;", "password is wrong"),
@@ -63,6 +69,22 @@ def await_total(server: SqlServer, total: int) -> None:
     wait_for(lambda: f"the total {total}:\n{server.log.read_text()}", lambda: server.run("SELECT n FROM totals;") == [{"N": total}])
 
 
+def await_state(server: SqlServer, state: str, reason: str = "") -> None:
+    def holds() -> bool:
+        query = server.run("SHOW QUERIES EXTENDED;")[0]["queryDescriptions"][0]
+        return query["state"] == state and reason in str(query["queryErrors"])
+    wait_for(lambda: f"the state {state}:\n{server.log.read_text()}", holds)
+
+
+def check_pause(cluster: Cluster, server: SqlServer, fare: int, total: int) -> None:
+    acl(cluster, "deny ann --operation read --topic city.taps")
+    await_state(server, "PAUSED", "lost Read on topic city.taps")
+    server.run(f"INSERT INTO taps VALUES ('north', {fare});")
+    acl(cluster, "remove ann --deny --topic city.taps")
+    await_state(server, "RUNNING")
+    await_total(server, total)
+
+
 def check(cluster: Cluster, first: SqlServer, second: SqlServer) -> None:
     first.run("""CREATE STREAM taps (gate STRING KEY, fare INT) WITH (KAFKA_TOPIC='city.taps', VALUE_FORMAT='JSON', PARTITIONS=1);
         CREATE TABLE totals AS SELECT gate, SUM(fare) AS n FROM taps GROUP BY gate;""")
@@ -73,9 +95,15 @@ def check(cluster: Cluster, first: SqlServer, second: SqlServer) -> None:
         check_refusals(second)
         first.kill()
         second.run("INSERT INTO taps VALUES ('north', 10);")
+        await_state(second, "RUNNING")
         await_total(second, 11)
         sent = call(binary(), "sql", "replay", "CTAS_TOTALS_1", "--server", second.url)
         expect("Sent 1 " in sent, sent)
+        check_pause(cluster, second, 100, 111)
+        acl(cluster, "allow server --operation describe --cluster")
+        second.run("CREATE OR REPLACE TABLE totals AS SELECT gate, SUM(fare) AS n FROM taps GROUP BY gate;")
+        check_pause(cluster, second, 1000, 1111)
+        say("a query pauses while its author lacks a right")
         second.run("DROP TABLE totals DELETE TOPIC;")
     log_in(cluster, "server")
     left = call(binary(), "topic", "list") + call(binary(), "group", "list")
@@ -89,8 +117,8 @@ def lane() -> None:
     cluster.brokers[0].set(*BROKER)
     cluster.brokers[0].listen("LOGIN")
     with cluster:
-        for acl in ACLS:
-            call(binary(), "acl", "allow", *acl.split(), "--bootstrap-server", cluster.bootstrap)
+        for rule in ACLS:
+            acl(cluster, f"allow {rule}")
         log_in(cluster, "ann")
         settings = [*SERVER, f"bootstrap.servers={cluster.addresses('LOGIN')}"]
         with SqlServer(cluster, settings=settings) as first:

@@ -32,6 +32,7 @@ pub struct Session {
 impl Session {
     /// Reads the body of a request. ksqlDB's old and new endpoints name the members differently; each takes both names here.
     pub fn new(service: Arc<Service>, user: Arc<User>, body: &Value) -> Result<Session, ApiError> {
+        service.queries.rights.meet(&user);
         let mut overrides = Properties::new();
         for (name, value) in [pairs(body, "streamsProperties")?, pairs(body, "properties")?].concat() {
             properties::set(&mut overrides, &name, &value).map_err(|why| Code::BadRequest.error(why + "."))?;
