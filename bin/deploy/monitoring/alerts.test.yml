@@ -438,6 +438,19 @@ tests:
             exp_annotations:
               summary: The SQL query CSAS_A_1 has an error, and writes no results.
               runbook_url: http://localhost:8080/docs/alerts.html#a-sql-query-has-stopped
+  - name: "OttlaSqlQueryStopped fires: the author of a query has lost a right"
+    interval: 1m
+    input_series:
+      - {series: 'ottla_sql_query_state{job="sql", instance="a", query="CSAS_A_1", state="ERROR"}', values: '0x5'}
+      - {series: 'ottla_sql_query_lacks_rights{job="sql", instance="a", query="CSAS_A_1"}', values: '1x5'}
+    alert_rule_test:
+      - alertname: OttlaSqlQueryStopped
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {job: sql, query: CSAS_A_1, severity: critical}
+            exp_annotations:
+              summary: The SQL query CSAS_A_1 has an error, and writes no results.
+              runbook_url: http://localhost:8080/docs/alerts.html#a-sql-query-has-stopped
   - name: "OttlaSqlQueryStopped is quiet: one query has a short error, and a user has paused another"
     interval: 1m
     input_series:

@@ -193,7 +193,7 @@ groups:
   - name: ottla-sql
     rules:
       - alert: OttlaSqlQueryStopped
-        expr: max by (job, query) (ottla_sql_query_state{state="ERROR"}) == 1
+        expr: max by (job, query) (ottla_sql_query_state{state="ERROR"} or ottla_sql_query_lacks_rights) == 1
         for: 2m
         labels: {severity: critical}
         annotations:
