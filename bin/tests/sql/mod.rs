@@ -8,6 +8,7 @@ mod limits;
 mod processing_log;
 mod rest;
 mod restore;
+mod rights;
 mod security;
 mod shell;
 mod statements;
