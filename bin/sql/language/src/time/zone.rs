@@ -38,7 +38,7 @@ impl Zone {
         let offset = text.get(..if text.starts_with(['+', '-']) { 1 + digits } else { 1 })?.trim_end_matches(':');
         // A lost or a stray digit must not pass as another offset.
         let widths = Vec::from_iter(offset.get(1..)?.split(':').map(str::len));
-        let is_whole = matches!(widths[..], [0..=2 | 4 | 6] | [1 | 2, 2] | [2, 2, 2]);
+        let is_whole = matches!(widths[..], [0..=2 | 4 | 6] | [1 | 2, 2] | [1 | 2, 2, 2]);
         Some((Self::fixed(offset).filter(|_| is_whole)?, &text[offset.len()..]))
     }
 
