@@ -15,6 +15,8 @@ pub const OTHER_LITERALS: &[(&str, &str)] = &[
     ("__cluster_metadata", "the controller's log, which is no topic"),
     ("__conditional_producer", "a client id"),
     ("__dlq.errors.", "headers"),
+    ("__emit.interval.ms.", "a setting of Kafka Streams"),
+    ("__enable.kstreams.", "a setting of Kafka Streams"),
     ("__importer", "a client id"),
     ("__key_schema_id", "a header"),
     ("__ottla_counts", "a marker in a request"),
