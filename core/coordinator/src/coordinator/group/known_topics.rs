@@ -14,7 +14,7 @@ use super::groups::Groups;
 use super::progress::{ProgressByLog, hidden, is_listed, write};
 use crate::controller::{ClusterState, TopicState};
 use crate::ids::LogId;
-use crate::limits::CONSUMER_GROUP_BYTES_MAX;
+use crate::limits::{CONSUMER_GROUP_BYTES_MAX, EXPIRY_BYTES_PER_TURN};
 use crate::sorted::SortedSet;
 use twox_hash::XxHash3_64;
 
@@ -54,8 +54,11 @@ pub(super) fn meet<'a>(groups: &Groups, turn: &mut Turn<'_>, id: &str, topics: i
 }
 
 /// Stores that the group knows these names. Beyond [`NAMES_MAX`], it forgets the oldest ones.
+///
+/// Each name costs up to two records with the group's id. So a group with an id of kilobytes stores fewer names at once.
 pub(super) fn remember<'a>(turn: &mut Turn<'_>, id: &str, stored: &ProgressByLog, names: impl Iterator<Item = &'a str>) {
-    let keys: SortedSet<LogId> = names.take(NAMES_MAX).map(key_of).collect();
+    let most = NAMES_MAX.min(EXPIRY_BYTES_PER_TURN / 2 / id.len().max(1));
+    let keys: SortedSet<LogId> = names.take(most).map(key_of).collect();
     let others = stored.range(FIRST_NAME..).filter(|(key, _)| !keys.contains(key));
     let by_age: SortedSet<(u64, LogId)> = others.map(|(key, state)| (state.stamp, *key)).collect();
     by_age.iter().rev().skip(NAMES_MAX - keys.len()).for_each(|(_, key)| write(turn, id, *key, None));
