@@ -4,9 +4,7 @@
 
 use ottla_sql_language::{Column, Expr, Value};
 
-use super::clock::Clock;
-use super::homes::Homes;
-use super::row::{Row, Side};
+use super::row::Row;
 use super::row_budget::RowBudget;
 use super::turn::Turn;
 use crate::failure::Failure;
@@ -56,21 +54,18 @@ pub struct Grouper {
     pub is_materialized: bool,
     pub mutation: Mutation,
     tasks: u32,
-    homes: Option<Homes>,
 }
 
 impl Grouper {
     pub fn new(plan: &Plan, step: usize, aggregate: &Aggregate) -> Self {
-        let (operator, tasks) = (plan.operator_number(step), plan.steps[step].partitions);
         Self {
-            operator,
+            operator: plan.operator_number(step),
             aggregate: aggregate.clone(),
             key: plan.steps[step].key.clone(),
             having: plan.steps[step + 1].operator.predicate().cloned(),
             is_materialized: plan.is_materialized,
             mutation: plan.mutation,
-            tasks,
-            homes: aggregate.window.filter(|_| aggregate.keeps_key && tasks > 1).map(|it| Homes::new(operator, tasks, it)),
+            tasks: plan.steps[step].partitions,
         }
     }
 
@@ -90,31 +85,6 @@ impl Grouper {
             row.task = turn.task_of(&row.key, self.tasks);
         }
         Some(row)
-    }
-
-    /// Moves a row to the task that has the windows of its key. Returns that task's clock before and after the row.
-    ///
-    /// The row also moves the time of the task that it leaves. `pass_time` then gets that task, and its old and new time.
-    pub fn enter(
-        &self,
-        row: &mut Row,
-        turn: &mut Turn<'_>,
-        pass_time: impl FnOnce(u32, i64, i64, &mut Turn<'_>),
-    ) -> Result<(Clock, Clock), Failure> {
-        let (before, now) = turn.clock(self.operator, row.task)?.advance(Side::Left, row.timestamp);
-        let Some(homes) = self.homes.as_ref().filter(|_| !turn.space.has_one_task) else { return Ok((before, now)) };
-        homes.pass_time(before.time(), now.time(), turn)?;
-        let home = homes.settle(row, turn)?;
-        if home == row.task {
-            return Ok((before, now));
-        }
-        if before.time() < now.time() {
-            pass_time(row.task, before.time(), now.time(), turn);
-        }
-        row.task = home;
-        let (before, now) = turn.clock(self.operator, home)?.advance(Side::Left, row.timestamp);
-        homes.pass_time(before.time(), now.time(), turn)?;
-        Ok((before, now))
     }
 
     pub fn empty(&self) -> Group {

@@ -13,7 +13,6 @@ mod encoder;
 mod flat_map;
 mod foreign_key_join;
 mod group;
-mod homes;
 mod pipeline;
 mod projection;
 mod query;

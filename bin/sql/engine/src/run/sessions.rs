@@ -9,7 +9,6 @@ use ottla_sql_language::Value;
 
 use super::backlog::{Action, Job};
 use super::group::{Group, Grouper};
-use super::homes::Homes;
 use super::row::{Bounds, Row, Side};
 use super::turn::{Processor, Turn};
 use crate::failure::Failure;
@@ -23,9 +22,9 @@ pub struct Sessions {
 }
 
 impl Processor for Sessions {
-    fn accept(&self, _: Side, row: Row, turn: &mut Turn<'_>) -> Result<(), Failure> {
+    fn accept(&self, side: Side, row: Row, turn: &mut Turn<'_>) -> Result<(), Failure> {
         let Some(mut row) = self.grouper.assign(row, turn) else { return Ok(()) };
-        let (before, now) = self.grouper.enter(&mut row, turn, |task, from, to, turn| self.pass_time(task, from, to, turn))?;
+        let (before, now) = turn.clock(self.grouper.operator, row.task)?.advance(side, row.timestamp);
         let touched = self.touched(&row, turn)?;
         row.window = Bounds {
             start: touched.first().map_or(row.timestamp, |(start, _)| row.timestamp.min(*start)),
@@ -48,9 +47,6 @@ impl Processor for Sessions {
 
     /// Fires one timer, since it may move to a place before the next one.
     fn resume(&self, mut job: Job, turn: &mut Turn<'_>) -> Result<(), Failure> {
-        if Homes::owns(&job) {
-            return Homes::forget(job, turn);
-        }
         for (timer, _) in turn.page(&mut job.ranges, 1)?.entries() {
             turn.state.delete(timer)?;
             let mut fields = Key::fields(timer);

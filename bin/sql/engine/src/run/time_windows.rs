@@ -7,7 +7,6 @@ use std::mem::take;
 
 use super::backlog::{Action, Job};
 use super::group::{Group, Grouper};
-use super::homes::Homes;
 use super::row::{Bounds, Row, Side};
 use super::turn::{Processor, Turn};
 use crate::failure::Failure;
@@ -22,10 +21,10 @@ pub struct TimeWindows {
 }
 
 impl Processor for TimeWindows {
-    fn accept(&self, _: Side, row: Row, turn: &mut Turn<'_>) -> Result<(), Failure> {
+    fn accept(&self, side: Side, row: Row, turn: &mut Turn<'_>) -> Result<(), Failure> {
         let Self { grouper, window } = self;
         let Some(mut row) = grouper.assign(row, turn) else { return Ok(()) };
-        let (before, now) = grouper.enter(&mut row, turn, |task, from, to, turn| self.pass_time(task, from, to, turn))?;
+        let (before, now) = turn.clock(grouper.operator, row.task)?.advance(side, row.timestamp);
         let (task, first, first_open) = (row.task, window.first_start(row.timestamp), window.first_open(now.time()));
         turn.space.counters.late_rows += u64::from(first < first_open);
         row.window.start = first.max(first_open);
@@ -37,9 +36,6 @@ impl Processor for TimeWindows {
     }
 
     fn resume(&self, job: Job, turn: &mut Turn<'_>) -> Result<(), Failure> {
-        if Homes::owns(&job) {
-            return Homes::forget(job, turn);
-        }
         if job.action == Action::Expand { self.add(job.row, turn) } else { self.close(job, turn) }
     }
 }

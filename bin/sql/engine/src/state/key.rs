@@ -20,7 +20,6 @@
 //! 11 CloseTimers     task │ end │ key │ start                     1
 //! 12 ExpiryTimers    of sessions:  task │ end │ key │ start       1
 //!                    of Result:    task │ end │ key               1
-//! 13 Homes           key                                          task │ period, see run/homes.rs
 //! ```
 //!
 //! Stores that expire begin with a time or have timers, so that expiry reads one range. Tables do not depend on stream time, so all
@@ -50,7 +49,6 @@ pub enum Store {
     ClosedSessions = 10,
     CloseTimers = 11,
     ExpiryTimers = 12,
-    Homes = 13,
 }
 
 /// A key in the state, or the beginning of keys.

@@ -73,27 +73,6 @@ fn each_store_keeps_its_bytes() {
     );
 }
 
-/// The entries are those of a build without homes, after `rides/0 a @1001` and `rides/1 b @9001`.
-#[test]
-fn windows_without_a_home_go_on_in_their_partitions() {
-    let mut world = World::with_partitions(2, &counting("TUMBLING (SIZE 1 SECOND)", "EMIT FINAL"));
-    let stored: [(&[u8], &[u8]); 4] = [
-        (b"\x01\x01\x80", b"\x82\x03\xe9\x80\x81\x01"),
-        (b"\x01\x01\x81\x01", b"\x82\x23\x29\x80\x81\x01"),
-        (b"\x01\x08\x80\x82\x03\xe8\x0fb\0", b"\x82\x03\xe9\x01\x81\x01\x04\x81\x01"),
-        (b"\x01\x08\x81\x01\x82\x23\x28\x0fc\0", b"\x82\x23\x29\x01\x81\x01\x04\x81\x01"),
-    ];
-    stored.iter().for_each(|(key, value)| world.state.put(key, value).unwrap());
-    world.check(
-        "rides/1 b x,1 @9002
-         rides/0 a x,1 @1002
-         rides/0 a x,1 @2000 => a[1000..2000] 2 @1002
-         rides/1 b x,1 @70000 => b[9000..10000] 2 @9002",
-    );
-    let homes: Vec<_> = entries(&mut world).into_iter().filter(|entry| entry.starts_with("010d")).collect();
-    assert_eq!(homes, ["010d0f6200=8080", "010d0f6300=81018101"]);
-}
-
 #[test]
 fn each_type_keeps_its_bytes() {
     let mut world = World::new(

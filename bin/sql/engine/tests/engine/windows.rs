@@ -107,37 +107,11 @@ fn a_record_without_a_value_does_not_hold_up_its_partition() {
 }
 
 #[test]
-fn a_key_in_two_partitions_has_one_row_for_a_window() {
-    for key in ["bike", "AS_VALUE(bike)"] {
-        let mut world = World::with_partitions(2, &counting("TUMBLING (SIZE 1 SECOND)", "").replace("bike", key));
-        world.check("rides/0 a x,1 @1 => a[0..1000] 1 @1\n rides/1 a x,1 @2 => a[0..1000] 2 @2");
-        assert_eq!(world.pull("SELECT n FROM o"), "2");
-    }
-    World::with_partitions(2, &counting("SESSION (1 SECOND)", "EMIT FINAL"))
-        .check("rides/1 a x,1 @1\n rides/0 a x,1 @900\n rides/0 a x,1 @5000 => a[1..900] 2 @900");
-}
-
-#[test]
-fn a_row_that_moves_to_its_key_also_closes_the_windows_of_its_partition() {
-    World::with_partitions(2, &counting("TUMBLING (SIZE 1 SECOND)", "EMIT FINAL"))
-        .check("rides/0 a x,1 @1\n rides/1 b x,1 @2\n rides/1 a x,1 @1000 => b[0..1000] 1 @2; a[0..1000] 1 @1");
-}
-
-#[test]
-fn a_slow_partition_does_not_give_a_final_row_again() {
-    let mut world = World::with_partitions(2, &counting("TUMBLING (SIZE 1 SECOND)", "EMIT FINAL"));
-    world.check("rides/0 a x,1 @1\n rides/0 b x,1 @900000000 => a[0..1000] 1 @1");
-    assert_eq!(world.send("rides/1 a x,1 @2").counters.late_rows, 1);
-    world.check("rides/1 c x,1 @900000000\n rides/1 a x,1 @3\n rides/1 c x,1 @900000001");
-}
-
-#[test]
-fn the_state_forgets_a_key_that_all_partitions_have_passed() {
-    for window in ["TUMBLING (SIZE 1 SECOND)", "SESSION (1 SECOND)"] {
-        let mut world = World::with_partitions(2, &counting(window, "EMIT FINAL"));
-        world.send_all((0..10_000).map(|at| format!("rides/{} b{at} x,1 @{at}", at % 2))).unwrap();
-        world.send_all(["rides/0 y x,1 @900000000", "rides/1 z x,1 @900000000"]).unwrap();
-        assert!(world.state.len() <= 8, "{window} keeps {} entries", world.state.len());
+fn grouping_by_a_copy_of_the_key_unites_its_partitions() {
+    let statement = counting("TUMBLING (SIZE 1 SECOND)", "");
+    for (key, count) in [("bike", 1), ("AS_VALUE(bike)", 2)] {
+        World::with_partitions(2, &statement.replace("bike", key))
+            .check(&format!("rides/0 a x,1 @1 => a[0..1000] 1 @1\n rides/1 a x,1 @2 => a[0..1000] {count} @2"));
     }
 }
 
