@@ -97,7 +97,11 @@ impl Fallback {
             let basis = claim.basis.or_else(|| self.basis_seen(service, copy.as_ref(), claim));
             match copy.as_ref().zip(basis).map(|(copy, basis)| (copy.verdict(claim, basis), basis.grant)) {
                 Some((Verdict::Allowed, Grant::Acls | Grant::NoAcl | Grant::Login)) => Verdict::Allowed,
-                Some((verdict, _)) => self.by_login(claim).unwrap_or(verdict),
+                Some((verdict, Grant::Acls | Grant::NoAcl | Grant::Other)) => self.by_login(claim).unwrap_or(verdict),
+                // The author may be a super user, so the copy alone denies nothing.
+                Some((_, Grant::Login)) => {
+                    self.by_login(claim).unwrap_or_else(|| claim.unknown("it waits for that user to log in."))
+                }
                 None if basis.is_none() => self.by_login(claim).unwrap_or(Verdict::Allowed),
                 None => {
                     self.by_login(claim).unwrap_or_else(|| claim.unknown(format!("it waits for that user to log in. {REMEDY}")))

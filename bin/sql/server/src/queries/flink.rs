@@ -10,6 +10,7 @@ use crate::error::{ApiError, Code};
 use crate::service::Service;
 use crate::threads::lock;
 use ottla_sql_flink::{Gateway, Job, JobStatus, Request, translate};
+use ottla_system::datetime::now_ms;
 use slog::{info, warn};
 
 const REMEDY: &str = "Terminate the query, and create it again.";
@@ -65,11 +66,15 @@ pub(super) fn watch(service: &Service, writer: &CommandWriter) {
     }
 }
 
+/// A job stops for good, so a denial must last for two further checks. The replacement of an ACL is shorter.
+const DENIAL_MS: i64 = 4_000;
+
 /// Stops the jobs whose authors have lost a right. An outage of the brokers stops none, because a job can't go on afterwards.
 pub(super) fn stop_denied(service: &Service) {
     for deployed in service.metastore().queries().filter(|deployed| deployed.is_on_flink() && !is_stopped(service, deployed)) {
         let verdict = Rights::claim(service, &deployed).and_then(|claim| service.queries.rights.verdict(&claim));
-        if matches!(verdict, Some((Verdict::Denied(_), _))) && service.metastore().submitted.contains(&deployed.deployment.name) {
+        let is_denied = matches!(verdict, Some((Verdict::Denied(_), since_ms)) if now_ms() - since_ms >= DENIAL_MS);
+        if is_denied && service.metastore().submitted.contains(&deployed.deployment.name) {
             let stopped = gateway(service).and_then(|gateway| Ok(gateway.stop(&deployed.deployment.name)?));
             note(service, &deployed, Some(stopped.map_or_else(|error| error.message, |()| format!("{STOPPED} {REMEDY}"))));
         }

@@ -125,7 +125,8 @@ impl Rights {
     pub fn admit(service: &Service, user: &Arc<User>, deployed: &mut Deployed) -> Result<Option<String>, Failure> {
         let (rights, asked) = (&service.queries.rights, Instant::now());
         let deployment = Arc::make_mut(&mut deployed.deployment);
-        (deployment.author, deployment.basis) = (user.name.clone(), user.name.as_ref().map(|_| Basis::LOGIN));
+        // Brokers that answer the question need no basis. In their rolling upgrade, the query counts as an older one.
+        (deployment.author, deployment.basis) = (user.name.clone(), None);
         let Some(mut claim) = Claim::of(deployed) else { return Ok(None) };
         let mut warning = None;
         if service.own.ask(|client| ask(service, client, std::slice::from_ref(&claim)))?.is_none() {
@@ -141,7 +142,9 @@ impl Rights {
     pub fn readable(&self, service: &Service, deployed: &Deployed, topics: &[&str]) -> Result<BTreeSet<String>, String> {
         let all = topics.iter().map(ToString::to_string);
         let Some(claim) = Rights::claim(service, deployed).filter(|_| !topics.is_empty()) else { return Ok(all.collect()) };
-        let claims = Vec::from_iter(all.clone().map(|topic| Claim { rights: vec![(Operation::Read, topic)], ..claim.clone() }));
+        // The query's basis explains only its own topics. For others, only an ACL or the author's login counts.
+        let of = |topic| Claim { rights: vec![(Operation::Read, topic)], basis: Some(Basis::LOGIN), ..claim.clone() };
+        let claims = Vec::from_iter(all.clone().map(of));
         let verdicts = service.own.ask(|client| self.judge(service, client, &claims)).map_err(|failure| failure.to_string())?;
         let readable = all.zip(verdicts).filter_map(|(topic, verdict)| match verdict {
             Verdict::Allowed => Some(Ok(topic)),
