@@ -84,6 +84,13 @@ fn the_broker_serves_a_data_folder_of_each_feature_level() {
             check_level_5(&broker);
             check_backup(&broker);
         }
+        if level >= 6 {
+            run(
+                &broker,
+                "kafka-console-share-consumer --topic jobs --group menders --max-messages 1 --timeout-ms 60000 --reject",
+            );
+            assert_eq!(read("failed --max-messages 1"), "accepted\n", "{name}: the stored user of the letters is readable");
+        }
         for listing in ["user", "quota"] {
             assert_eq!(broker.print(&[listing, "list"]).contains("alice"), level >= 2, "{name}: {listing}");
         }

@@ -39,7 +39,7 @@ pub(crate) struct Team {
     history: ShareHistory,
     is_configured: bool,
     has_letter_topic: bool,
-    /// The brokers that know the dead-letter topic. They know the group's settings too, which are older.
+    /// The brokers that know the group's settings. They know the dead-letter topic too, which is older.
     informed: SortedSet<usize>,
     /// The number of sessions so far.
     sessions: u64,
@@ -50,7 +50,8 @@ enum Doing {
     Nothing,
     Configure,
     CreateTopic,
-    Metadata { broker: usize },
+    Metadata,
+    Settings { broker: usize },
     FindCoordinator,
     Heartbeat,
     Session(session::Request),
@@ -79,6 +80,8 @@ pub(crate) struct Worker {
     doing: Doing,
     last_trouble: String,
 }
+
+const LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
 
 /// A request, and its broker.
 type Step = (usize, Bytes, Doing);
@@ -154,9 +157,8 @@ impl Worker {
         if let Some(step) = self.set_up(self.team(shared), any) {
             return Some(step);
         }
-        let metadata = |broker| Some((broker, wire::metadata(12, 1), Doing::Metadata { broker }));
         if core::mem::take(&mut self.is_stale) {
-            return metadata(any);
+            return Some((any, wire::metadata(12, 1), Doing::Metadata));
         }
         if self.coordinator.is_none() && (!self.is_member || self.audit.needs_coordinator) {
             return Some((any, groups::find_coordinator(&self.options.group, 0, 4, 1), Doing::FindCoordinator));
@@ -174,7 +176,11 @@ impl Worker {
         keys.retain(|key| !self.audit.has_passed(*key));
         let broker = self.leaders.broker(*self.agenda.dice.pick(&keys))?;
         if !self.team(shared).informed.contains(&broker) {
-            return metadata(broker);
+            return Some((
+                broker,
+                configs::describe(configs::GROUP, &self.options.group, LETTER_TOPIC),
+                Doing::Settings { broker },
+            ));
         }
         let led: Vec<Key> = keys.into_iter().filter(|key| self.leaders.broker(*key) == Some(broker)).collect();
         Some(self.work(shared, broker, &led))
@@ -182,14 +188,14 @@ impl Worker {
 
     fn set_up(&self, team: &Team, broker: usize) -> Option<Step> {
         let Options { group, lock_us, limit, locks, reads_committed, .. } = &self.options;
-        if !team.is_configured {
+        if team.has_letter_topic && !team.is_configured {
             let settings: [(&str, &str); 7] = [
                 ("share.auto.offset.reset", "earliest"),
                 ("share.record.lock.duration.ms", &(lock_us / 1_000).to_string()),
                 ("share.delivery.count.limit", &limit.to_string()),
                 ("share.partition.max.record.locks", &locks.to_string()),
                 ("share.isolation.level", if *reads_committed { "read_committed" } else { "read_uncommitted" }),
-                ("errors.deadletterqueue.topic.name", &letter_topic(group)),
+                (LETTER_TOPIC, &letter_topic(group)),
                 ("errors.deadletterqueue.copy.record.enable", "true"),
             ];
             return Some((broker, configs::set(configs::GROUP, group, &settings), Doing::Configure));
@@ -217,11 +223,15 @@ impl Worker {
                 self.team(shared).has_letter_topic |= [error::NONE, error::TOPIC_ALREADY_EXISTS].contains(&code);
                 code
             }
-            Doing::Metadata { broker } => {
+            Doing::Settings { broker } => {
+                let is_informed = configs::is_described(frame)?;
+                self.team(shared).informed.extend(is_informed.then_some(broker));
+                if is_informed { error::NONE } else { error::UNKNOWN_TOPIC_OR_PARTITION }
+            }
+            Doing::Metadata => {
                 let (seen, name) = (wire::metadata_answer(frame, 12)?, letter_topic(&self.options.group));
                 self.letter_partition = seen.iter().find(|partition| partition.topic == name).cloned();
                 self.leaders.learn(shared, seen)?;
-                self.team(shared).informed.extend(self.letter_partition.as_ref().map(|_| broker));
                 if self.letter_partition.is_some() { error::NONE } else { error::UNKNOWN_TOPIC_OR_PARTITION }
             }
             Doing::FindCoordinator => {

@@ -51,6 +51,10 @@ def fill(cluster, level):
     if level >= 5:
         add_groups(cluster.brokers[0], ottla)
         add_objects(cluster.brokers[0], ottla)
+    if level >= 6:
+        ottla("topic create failed --partitions 1 --config errors.deadletterqueue.group.enable=true")
+        ottla("kafka-configs --alter --entity-type groups --entity-name menders --add-config share.auto.offset.reset=earliest,"
+              "errors.deadletterqueue.topic.name=failed,errors.deadletterqueue.copy.record.enable=true")
     time.sleep(2)
     if level >= 4:
         crash_with_journal(cluster.brokers[0], ottla)

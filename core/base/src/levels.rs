@@ -9,9 +9,10 @@
 //! - Level 3: logs are compacted in pieces, and the index of a compacted file has a hash for each row.
 //! - Level 4: a data folder may have a journal, with records that its segments lack.
 //! - Level 5: logs have the records of share groups and streams groups, imported batches, and lists of remote segments.
+//! - Level 6: the settings of a group name the user of its dead letters.
 
 /// The highest level that this version knows.
-pub const LEVEL_MAX: u16 = 5;
+pub const LEVEL_MAX: u16 = 6;
 /// The first level with ACLs, users, tokens and quotas.
 pub const ACCESS_LEVEL: u16 = 2;
 /// The first level with the formats for compaction in pieces and for the repair of damage.
@@ -22,5 +23,8 @@ pub const JOURNAL_LEVEL: u16 = 4;
 pub const SHARE_LEVEL: u16 = 5;
 /// The first level with imported batches and tiered storage.
 pub const REMOTE_LEVEL: u16 = 5;
+/// The first level that stores the user of a group's dead letters.
+#[doc(hidden)]
+pub const LETTER_USER_LEVEL: u16 = 6;
 /// Kafka's tools show the level as a feature with this name.
 pub const LEVEL_FEATURE: &str = "ottla.version";

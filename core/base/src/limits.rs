@@ -115,8 +115,8 @@ pub const SHARE_READS_KEPT_MAX: usize = 128;
 /// Milliseconds for which the response to a share consumer waits for the group's coordinator. Then its acknowledgements get
 /// REQUEST_TIMED_OUT, and it has no records.
 pub const SHARE_WRITE_MS_MAX: u64 = 5_000;
-/// Decompressed bytes of a batch from which the broker copies records into dead letters. The letters for a larger compressed batch
-/// only name their records.
+/// Decompressed bytes of a batch from which the broker copies records into dead letters at once. It unpacks larger batches at a
+/// limited pace.
 pub const DEAD_LETTER_SOURCE_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// Groups that a coordinator examines at a time for offsets that have expired.
 pub const EXPIRY_GROUPS_PER_TURN: usize = 200;

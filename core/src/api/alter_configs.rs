@@ -125,7 +125,10 @@ impl AlterJob {
                 check(view, *kind, name, configs, &change)
             };
             let refusal = match one {
-                Ok(change) => {
+                Ok(mut change) => {
+                    if *kind == GROUP {
+                        super::dead_letter_settings::add_user(view, configs, &mut change.change);
+                    }
                     job.changes.push(change);
                     None
                 }

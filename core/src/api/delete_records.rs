@@ -88,6 +88,13 @@ impl DeleteRecordsJob {
         }
     }
 
+    /// The leader won't move the start of this log.
+    pub(crate) fn refuse(&mut self, log: LogId, error: ErrorCode) {
+        for state in self.waiting().filter(|state| matches!(state, State::Waiting { log_id, .. } if *log_id == log)) {
+            *state = State::Failed(error);
+        }
+    }
+
     /// Whether the answer can be made.
     #[must_use]
     pub fn is_settled(&self) -> bool {

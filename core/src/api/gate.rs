@@ -12,13 +12,14 @@
 //! Invariant: the broker's cache of ACL decisions takes at most [`DECISIONS_BYTES_MAX`] bytes. At that limit, the broker
 //! empties the cache.
 
+use super::dead_letter_settings::user::LetterUser;
 use super::{View, served};
 use crate::controller::{ClusterState, Refusal};
 use crate::ids::ConnectionId;
 use crate::limits::{ACCESS_NAME_BYTES_MAX, DECISIONS_BYTES_MAX};
 use crate::protocol::{ApiKey, ErrorCode};
 use crate::security::{
-    AuditEvent, AuditEvents, AuditQueue, Audited, CLUSTER_NAME, Decision, Identity, Operation, Requester, ResourceType,
+    AuditEvent, AuditEvents, AuditQueue, Audited, CLUSTER_NAME, Decision, Identity, Operation, Proof, Requester, ResourceType,
     SecuritySettings,
 };
 use crate::sorted::SortedMap;
@@ -57,6 +58,8 @@ struct Known {
     identity: Option<Arc<Identity>>,
     address: Option<IpAddr>,
     requester: Option<Arc<Requester>>,
+    /// Whether the broker has had its password. A connection outlives the deletion of its user.
+    had_password: bool,
     decisions: SortedMap<Need, SortedMap<String, bool>>,
     bytes: usize,
 }
@@ -82,7 +85,7 @@ impl Gate {
         let is_same = |known: &Known| known.identity == identity && known.address == address;
         if !self.memory.get_mut().clients.get(&connection).is_some_and(is_same) {
             self.forget(connection);
-            let known = Known { identity, address, requester: None, decisions: SortedMap::new(), bytes: 0 };
+            let known = Known { identity, address, requester: None, had_password: false, decisions: SortedMap::new(), bytes: 0 };
             self.memory.get_mut().clients.insert(connection, known);
         }
     }
@@ -135,10 +138,38 @@ impl View<'_> {
     pub fn requester(&self) -> Option<Arc<Requester>> {
         let (connection, _) = self.client.filter(|_| self.has_authorizer())?;
         let mut memory = self.gate.memory.borrow_mut();
-        let Known { identity, address, requester, .. } = memory.client(connection, self.cluster)?;
+        let Known { identity, address, requester, had_password, .. } = memory.client(connection, self.cluster)?;
+        *had_password |= requester.is_none() && self.has_password(identity.as_deref());
         let new =
             || Arc::new(Requester::new(self.gate.settings.clone(), self.cluster.access().acls(), identity.as_deref(), *address));
         Some(requester.get_or_insert_with(new).clone())
+    }
+
+    /// Whether this broker has a password of this user, for SCRAM or PLAIN.
+    pub(super) fn has_password(&self, identity: Option<&Identity>) -> bool {
+        let name = identity.and_then(|identity| identity.principal.strip_prefix("User:"));
+        name.is_some_and(|name| self.cluster.access().logins().users.contains_key(name) || self.gate.plain_users.contains(name))
+    }
+
+    /// The client, for checks after it has gone.
+    pub(super) fn letter_user(&self) -> LetterUser {
+        let memory = self.gate.memory.borrow();
+        let known = self.client.and_then(|(connection, _)| memory.clients.get(&connection));
+        let identity = known.and_then(|known| known.identity.as_deref());
+        let anonymous =
+            || Identity { principal: Identity::principal_of(None).to_owned(), groups: Vec::new(), proof: Proof::None };
+        LetterUser {
+            identity: identity.cloned().unwrap_or_else(anonymous),
+            address: known.and_then(|known| known.address),
+            had_password: known.is_some_and(|known| known.had_password) || self.has_password(identity),
+        }
+    }
+
+    /// Whether a user without a connection may do an operation on a topic.
+    pub(super) fn allows_absent(&self, user: &LetterUser, operation: Operation, topic: &str) -> bool {
+        let acls = self.cluster.access().acls();
+        let requester = || Requester::new(self.gate.settings.clone(), acls, Some(&user.identity), user.address);
+        !self.has_authorizer() || requester().decide(acls, operation, ResourceType::Topic, topic).is_allowed()
     }
 
     /// Checks what the table says that this API needs on a resource of this type.

@@ -26,6 +26,9 @@ impl Broker {
     }
 
     pub(super) fn note_coordinator_change(&mut self, log_id: LogId, change: CoordinatorChange) {
+        if matches!(change, CoordinatorChange::Loaded { groups: 1.., .. }) {
+            self.look_for_letters();
+        }
         self.coordinator_news.note(self.label(log_id), change);
     }
 }

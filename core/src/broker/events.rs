@@ -31,6 +31,7 @@ impl Broker {
                 let is_ours = leader == Some(self.config.broker);
                 if is_ours && log_id != LogId::CONTROLLER {
                     self.inherit_in_sync(now, log_id);
+                    self.hold_as_new_leader(now, log_id, term);
                 }
                 self.observe_leadership(now, log_id);
                 self.tell_controller(now, log_id);

@@ -39,6 +39,7 @@ impl Broker {
         }
         self.retention_at = now.monotonic.plus_ms(interval_ms(&self.settings));
         self.end_abandoned_imports();
+        self.review_holds(now);
         let (mut starts, mut tiered) = (Vec::new(), Vec::new());
         for partition in self.local.partitions.iter() {
             let Some(raft) = self.local.replicas.group(partition.log_id).filter(|raft| raft.is_serving()) else { continue };
@@ -52,6 +53,7 @@ impl Broker {
             let mutant = self.config.mutant;
             let end =
                 if mutant.is(Mutant::RetentionPassesStable) { raft.high_watermark() } else { partition.last_stable_offset(raft) };
+            let end = end.min(self.held_from(partition.log_id));
             let start = log
                 .expired_with_import(partition.imported_end(), now.wall.0, (ms, bytes), end, mutant)
                 .unwrap_or(log.log_start());
@@ -66,7 +68,7 @@ impl Broker {
         }
     }
 
-    fn propose_start(&mut self, now: Now, log_id: LogId, start: Offset) {
+    pub(super) fn propose_start(&mut self, now: Now, log_id: LogId, start: Offset) {
         // If this broker has lost the leadership, the next leader checks for itself.
         let _ = self.local.replicas.propose(log_id, self.deletion(now, log_id, start));
     }
@@ -86,12 +88,10 @@ impl Broker {
             reply.answer(&job.respond(), out);
             return;
         }
-        for (log_id, start) in starts {
-            self.propose_start(now, log_id, start);
-        }
         let deadline = Some(now.monotonic.plus_ms(timeout_ms));
         let number = self.parking.park(Parked { reply, deadline, work: Work::DeleteRecords(job) });
         self.deleting.insert(number);
+        self.delete_after_letters(now, number, starts, out);
     }
 
     /// A log start moved, or a leader changed: answers the DeleteRecords requests that are settled by it.

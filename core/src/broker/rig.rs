@@ -93,7 +93,11 @@ impl Rig {
 
     /// A cluster that has finalized only this format level.
     pub(crate) fn at_level(settings: &[(&str, &str)], level: u16) -> Rig {
-        let mut config = config(settings, RaftSettings::default());
+        Rig::guarded_at(settings, SecuritySettings::default(), level)
+    }
+
+    pub(crate) fn guarded_at(settings: &[(&str, &str)], security: SecuritySettings, level: u16) -> Rig {
+        let mut config = BrokerConfig { security, ..config(settings, RaftSettings::default()) };
         config.profile.level_max = level;
         Rig::start(config)
     }

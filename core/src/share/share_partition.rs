@@ -36,8 +36,8 @@ pub(crate) struct SharePartition {
     /// The revision that must be stored for a request, and that request.
     pub(crate) unstored: SortedSet<(u64, u64)>,
     pub(crate) letters: Letters,
-    /// Whether the log has a warning about the dead letters that wait.
-    pub(crate) has_warned: bool,
+    /// Why the last attempt to write dead letters has failed.
+    pub(crate) stall: Option<String>,
     /// When the leader looks whether it still needs this state.
     pub(crate) review_at: Instant,
     /// Whether a request has come since the last review.
@@ -85,7 +85,7 @@ impl SharePartition {
             writers: SortedSet::new(),
             unstored: SortedSet::new(),
             letters: Letters::Idle,
-            has_warned: false,
+            stall: None,
             review_at,
             is_used: true,
         }

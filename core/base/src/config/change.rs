@@ -239,6 +239,10 @@ fn check_client_metrics(values: Values) -> Result<Values, ChangeFault> {
 fn check_group(values: Values, file: &Values) -> Result<Values, ChangeFault> {
     let mut kept = Values::new();
     for (name, value) in values {
+        if name == super::share::DEAD_LETTER_USER {
+            kept.insert(name, value);
+            continue;
+        }
         let unknown = || Config(format!("Unknown group config name: {name}"));
         let setting = named(&GROUP_SETTINGS, &name).or(named(&super::DEAD_LETTER_GROUP_SETTINGS, &name));
         let value = setting.ok_or_else(unknown)?.check(&value).map_err(Config)?;

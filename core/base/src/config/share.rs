@@ -9,6 +9,9 @@ use crate::protocol::Text;
 pub const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
 #[doc(hidden)]
 pub const DEAD_LETTER_COPY: &str = "errors.deadletterqueue.copy.record.enable";
+/// Brokers add this setting to a change of the two above. Clients can neither see nor change it.
+#[doc(hidden)]
+pub const DEAD_LETTER_USER: &str = "ottla.dead.letter.user";
 #[doc(hidden)]
 pub const TAKES_DEAD_LETTERS: &str = "errors.deadletterqueue.group.enable";
 

@@ -37,6 +37,7 @@ mod plan_access;
 mod plan_alter;
 mod plan_cluster;
 mod plan_create;
+mod plan_dead_letters;
 mod plan_delete;
 mod plan_grow;
 mod plan_reassign;
@@ -60,6 +61,8 @@ pub use controller::{Controller, ControllerConfig, ControllerRevision};
 pub use internal_topics::{CONSUMER_OFFSETS, TRANSACTION_STATE, auto_created_topic, is_internal_topic};
 #[doc(hidden)]
 pub use internal_topics::{replicas_setting, topics_with_default_factor};
+#[doc(hidden)]
+pub use ottla_base::levels::LETTER_USER_LEVEL;
 pub use ottla_base::levels::{ACCESS_LEVEL, HEALING_LEVEL, JOURNAL_LEVEL, LEVEL_FEATURE, LEVEL_MAX, REMOTE_LEVEL, SHARE_LEVEL};
 pub use output::{ClusterChange, ControllerOutput};
 #[doc(hidden)]
@@ -68,6 +71,8 @@ pub use plan_access::AccessChange;
 pub use plan_cluster::not_finalized;
 #[doc(hidden)]
 pub use plan_create::check_new_topic;
+#[doc(hidden)]
+pub use plan_dead_letters::dead_letter_topic;
 pub use plan_voters::VoterRequest;
 pub use profile::Profile;
 pub use recovered::RecoveredState;

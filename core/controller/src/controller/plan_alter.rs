@@ -10,11 +10,12 @@
 
 use super::command::Command;
 use super::config_resource::ConfigResource;
+use super::plan_dead_letters as letters;
 use super::plan_tiering::check_tiered_topic;
 use super::request::{ConfigChange, ConfigTarget, Refusal, check_room};
 use super::state::{Change, ClusterState};
 use super::topic_name::check_topic_name;
-use crate::config::{ChangeFault, ConfigKind, IMPORT_SETTING, Values, changed, values_bytes};
+use crate::config::{BrokerLayers, ChangeFault, ConfigKind, IMPORT_SETTING, Values, changed, values_bytes};
 use crate::ids::BrokerId;
 use crate::limits::{CONFIG_RESOURCES_MAX, CONFIG_VALUE_BYTES_MAX};
 use crate::protocol::ErrorCode;
@@ -70,10 +71,24 @@ fn plan_one(state: &ClusterState, change: &ConfigChange, me: BrokerId, file: &Va
         ConfigTarget::Topic(_) => (ConfigKind::Topic, topic.map_or(&nothing, |topic| &topic.configs)),
         ConfigTarget::Other(resource) => (resource.kind(), state.configs(resource)),
     };
-    let values = changed(kind, current, &change.change, layers).map_err(|fault| match fault {
+    let mut values = changed(kind, current, &change.change, layers).map_err(|fault| match fault {
         ChangeFault::Config(message) => Refusal::new(ErrorCode::InvalidConfig, message),
         ChangeFault::Request(message) => Refusal::new(ErrorCode::InvalidRequest, message),
     })?;
+    match &change.target {
+        ConfigTarget::Topic(_) => topic.map_or(Ok(()), |topic| letters::check_topic(state, topic, &values, layers)),
+        ConfigTarget::Other(ConfigResource::Group(_)) => {
+            letters::check_group(state, &change.change, current, &mut values, layers)
+        }
+        ConfigTarget::Other(ConfigResource::Broker(_)) => {
+            letters::check_defaults(state, BrokerLayers { own: current, ..layers }, BrokerLayers { own: &values, ..layers })
+        }
+        ConfigTarget::Other(ConfigResource::AllBrokers) => {
+            let before = BrokerLayers { own: &nothing, ..layers };
+            letters::check_defaults(state, before, BrokerLayers { cluster: &values, ..before })
+        }
+        ConfigTarget::Other(ConfigResource::ClientMetrics(_)) => Ok(()),
+    }?;
     let edits = edits_of(current, &values);
     // A client that replaces all settings would end an import without knowing of it.
     let replaces = matches!(change.change, crate::config::Change::Replace(_));

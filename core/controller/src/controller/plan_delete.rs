@@ -5,6 +5,7 @@
 
 use super::command::{Command, RequestId};
 use super::mentions::Mentions;
+use super::plan_dead_letters::check_deletion;
 use super::request::{Refusal, TopicDeletion, TopicRef};
 use super::state::{Change, ClusterState};
 use crate::ids::TopicId;
@@ -28,13 +29,14 @@ pub(super) fn plan_delete(
                 TopicDeletion { name: topic.name.clone(), id: topic.id, refusal: Some(Refusal::new(code, message)) }
             }
             Ok((name, id)) => {
-                if state.topic_by_id(id).is_some() {
+                let refusal = state.topic_by_id(id).and_then(|topic| check_deletion(state, topic).err());
+                if refusal.is_none() && state.topic_by_id(id).is_some() {
                     let command = Command::DeleteTopic { id, origin };
                     let change = state.apply(&command);
                     assert!(matches!(change, Change::TopicDeleted(_)), "the topic is there");
                     commands.push(command);
                 }
-                TopicDeletion { name: Some(name), id, refusal: None }
+                TopicDeletion { name: Some(name), id, refusal }
             }
         });
     }

@@ -53,6 +53,7 @@ pub(super) enum Purpose {
     Store { key: Key, stamp: u64, revision: u64 },
     Lag { request: u64 },
     Letters { key: Key, life: u64, offsets: Vec<i64> },
+    Reminder(Key),
 }
 
 impl Broker {
@@ -76,10 +77,16 @@ impl Broker {
 
     /// Sends the question, unless the present leader has got it a moment ago.
     pub(super) fn send_call(&mut self, now: Now, number: u64) {
+        // A repeated batch of letters needs its user's rights as much as the first attempt.
+        let is_barred = self.sharing.calls.open.get(&number).is_some_and(|call| {
+            matches!(&call.purpose, Purpose::Letters { key, .. } if call.began < now.monotonic && self.letter_route(now, key).is_err())
+        });
         let Some(call) = self.sharing.calls.open.get_mut(&number) else { return };
         let wait_ms = match call.purpose {
             Purpose::Load(_) | Purpose::Store { .. } => u64::MAX,
             Purpose::Lag { .. } => LAG_WAIT_MS,
+            Purpose::Reminder(_) => LAG_WAIT_MS,
+            Purpose::Letters { .. } if is_barred => 0,
             Purpose::Letters { .. } => LETTERS_WAIT_MS,
         };
         let view = self.local.view(now);
@@ -128,7 +135,13 @@ impl Broker {
         let (group, action) = match question {
             Question::Load(key) => (key.group, ProgressAction::Load(key.log_id)),
             Question::Store { key, expected, progress } => {
+                self.watch_letters(now, &progress);
                 (key.group, ProgressAction::Store { log_id: key.log_id, expected, progress })
+            }
+            Question::Reminder(key) => {
+                let cause = self.reminded(now, &Key { log_id, ..key })?;
+                self.answer_call(own, Ok(cause));
+                return Ok(());
             }
             Question::Letters(batch) => return self.append_letters(now, own, log_id, &batch),
             Question::End => {
@@ -176,6 +189,7 @@ impl Broker {
                 });
                 self.log_end_known(now, request, call.log_id, log, out);
             }
+            (Purpose::Reminder(key), answer) => self.reminder_answered(&key, answer),
             (Purpose::Letters { key, life, offsets }, answer) => self.letters_ended(now, &key, life, answer.map(|_| offsets)),
         }
     }

@@ -106,9 +106,10 @@ impl Broker {
         &mut self,
         now: Now,
         reply: ReplyTo,
-        report: OffsetsReport,
+        mut report: OffsetsReport,
         out: &mut Outputs,
     ) {
+        self.add_stall_causes(now, &mut report.response);
         if report.open.is_empty() {
             return reply.answer(&report.response, out);
         }

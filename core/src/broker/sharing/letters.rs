@@ -1,7 +1,7 @@
 //! Writes dead letters (KIP-1191), in three steps: the coordinator stores that a record is dead, the dead-letter topic commits
 //! the letter, and the leader archives the record. After a crash in between, the next leader writes the letter again.
 //!
-//! While the topic takes no letters, the records stay unfinished, and the broker warns once.
+//! While the topic takes no letters, or their user lacks a right, the records stay unfinished. The broker warns once for each cause.
 
 use super::Key;
 use super::calls::Purpose;
@@ -9,23 +9,32 @@ use super::message::Question;
 use super::reads::Reader;
 use crate::broker::Broker;
 use crate::broker::markers::error_of;
-use crate::config::share::TAKES_DEAD_LETTERS;
-use crate::config::topic_value;
-use crate::controller::TopicState;
+use crate::config::TopicSettings;
+use crate::config::share::{DEAD_LETTER_COPY, DEAD_LETTER_TOPIC};
+use crate::controller::{ConfigResource, TopicState, dead_letter_topic};
 use crate::ids::LogId;
+use crate::limits::DEAD_LETTER_SOURCE_BYTES_MAX;
 use crate::mutant::Mutant;
 use crate::output::Outputs;
 use crate::partition::{Acks, AppendEnd, Asker};
 use crate::protocol::ErrorCode;
-use crate::record::{CheckLimits, check};
-use crate::share::dead_letters::DeadLetters;
+use crate::record::{CheckLimits, TopicRules, check};
+use crate::share::dead_letters::{DeadLetters, ORIGIN_BYTES, Obstacle};
 use crate::share::read_ahead::ReadAhead;
 use crate::share::share_partition::Letters;
-use crate::time::Now;
+use crate::time::{Instant, Now};
 use bytes::Bytes;
 
 /// Milliseconds between two attempts.
 const PAUSE_MS: u64 = 1_000;
+/// The main loop unpacks large batches at this pace for all groups together, so that it keeps its time for clients.
+const UNPACKED_BYTES_PER_MS: usize = 16 * 1024;
+
+/// Where a group's letters go at present.
+pub(super) struct Route<'a> {
+    target: &'a TopicState,
+    copies_records: bool,
+}
 
 impl Broker {
     /// Begins with the next dead records, if there are any.
@@ -34,11 +43,10 @@ impl Broker {
         let offsets: Vec<i64> = share.dead().map(|(offset, ..)| offset).collect();
         let Some(first) = offsets.first() else { return };
         let Some((replica, raft)) = self.local.view(now).replica(key.log_id) else { return };
-        if share.settings.dead_letter_topic.is_none() {
-            return self.letters_ended(now, key, share.life, Ok(offsets));
-        }
-        if let Err(why) = self.dead_letter_topic(key) {
-            return self.pause_letters(now, key, why);
+        match self.letter_route(now, key) {
+            Ok(Some(_)) => {}
+            Ok(None) => return self.letters_ended(now, key, share.life, Ok(offsets)),
+            Err(why) => return self.pause_letters(now, key, why),
         }
         let from = replica.log_start(raft).0.max(*first);
         let range = from..raft.high_watermark().0.max(from.saturating_add(1));
@@ -47,48 +55,59 @@ impl Broker {
         }
     }
 
-    /// The group's dead-letter topic, or why it can't have letters.
-    fn dead_letter_topic(&self, key: &Key) -> Result<&TopicState, &'static str> {
-        let name = self.local.share(key).and_then(|share| share.settings.dead_letter_topic.as_deref());
-        let topic = name.and_then(|name| self.cluster().topic(name)).ok_or("the topic does not exist")?;
-        if topic.configs.get(TAKES_DEAD_LETTERS).is_none_or(|value| value != "true") {
-            return Err("the topic lacks the setting errors.deadletterqueue.group.enable=true");
-        }
-        let policy = topic_value("cleanup.policy", &topic.configs, self.local.controller.layers()).and_then(|found| found.value);
-        if policy.is_some_and(|policy| policy.contains("compact")) {
-            return Err("the topic is compacted, so it would lose letters");
-        }
-        Ok(topic)
+    /// Checks the group's dead-letter topic, if it has one, and the rights of its user. An error says why the letters must wait.
+    pub(super) fn letter_route(&self, now: Now, key: &Key) -> Result<Option<Route<'_>>, String> {
+        let (view, own) = (self.local.view(now), self.cluster().configs(&ConfigResource::Group(key.group.to_string())));
+        let Some(name) = own.get(DEAD_LETTER_TOPIC).filter(|name| !name.is_empty()) else { return Ok(None) };
+        let (source, _) = self.named_partition(key.log_id).ok_or("The topic of the records no longer exists.")?;
+        let copies_records = own.get(DEAD_LETTER_COPY).is_some_and(|copy| copy == "true");
+        view.check_letter_rights(own, name, copies_records.then_some(source))?;
+        Ok(Some(Route { target: dead_letter_topic(self.cluster(), name, view.layers())?, copies_records }))
     }
 
     /// The dead records are read: sends one batch of letters.
     pub(super) fn send_letters(&mut self, now: Now, key: &Key, read: Result<ReadAhead, ErrorCode>) {
-        let Ok(read) = read else { return self.pause_letters(now, key, "the broker can't read the records") };
-        let target = match self.dead_letter_topic(key) {
-            Ok(target) => target,
+        let read = match read {
+            Ok(read) => read,
+            Err(error) => return self.pause_letters(now, key, format!("The leader can't read the records: {}.", error.name())),
+        };
+        let Route { target, copies_records } = match self.letter_route(now, key) {
+            Ok(Some(route)) => route,
+            Ok(None) => return self.rest_letters(key, now.monotonic),
             Err(why) => return self.pause_letters(now, key, why),
         };
         let Some((share, (topic, partition))) = self.local.share(key).zip(self.named_partition(key.log_id)) else { return };
         let Some((replica, raft)) = self.local.view(now).replica(key.log_id) else { return };
-        let size = |name| topic_value(name, &target.configs, self.local.controller.layers())?.value?.parse::<usize>().ok();
-        let bytes_max = size("max.message.bytes").min(size("segment.bytes")).unwrap_or(0);
+        let settings = TopicSettings::resolve(self.local.controller.layers(), &target.configs);
         let mut letters = DeadLetters {
             group: &key.group,
             topic,
             partition,
             timestamp: now.wall.0,
             is_own_topic: target.name == topic,
-            copies_records: share.settings.copies_records,
-            // The topic's codec may make random bytes a little longer.
-            bytes_max: bytes_max - bytes_max / 256,
+            copies_records,
+            bytes_max: settings.max_message_bytes.min(settings.segment_bytes).unsigned_abs() as usize,
+            may_unpack_large: self.sharing.unpack_at <= now.monotonic,
             ..DeadLetters::default()
         };
-        letters.fill(share.dead(), replica.log_start(raft).0, &read);
-        let (life, DeadLetters { batch, offsets, .. }) = (share.life, letters);
-        if batch.count() == 0 {
-            return self.letters_ended(now, key, life, Ok(offsets));
-        }
+        let obstacle = letters.fill(share.dead(), replica.log_start(raft).0, &read).err();
+        let (life, DeadLetters { batch, offsets, unpacked, .. }) = (share.life, letters);
         let log_id = target.partitions[partition.unsigned_abs() as usize % target.partitions.len()].log_id;
+        if unpacked > DEAD_LETTER_SOURCE_BYTES_MAX {
+            let pause_ms = (unpacked / UNPACKED_BYTES_PER_MS) as u64;
+            self.sharing.unpack_at = self.sharing.unpack_at.max(now.monotonic.plus_ms(pause_ms));
+        }
+        match obstacle.filter(|_| offsets.is_empty()) {
+            Some(Obstacle::LargeBatch) => return self.rest_letters(key, self.sharing.unpack_at),
+            Some(Obstacle::LargeLetter { offset, bytes }) => {
+                let why = format!(
+                    "The letter of offset {offset} has {bytes} bytes. Raise max.message.bytes of the dead-letter topic, or set {DEAD_LETTER_COPY}=false."
+                );
+                return self.pause_letters(now, key, why);
+            }
+            Some(Obstacle::Full) | None if batch.count() == 0 => return self.letters_ended(now, key, life, Ok(offsets)),
+            Some(Obstacle::Full) | None => {}
+        }
         if let Some(share) = self.local.share_mut(key) {
             share.letters = Letters::Busy;
         }
@@ -101,25 +120,40 @@ impl Broker {
     /// Archives the records whose letters are committed, or tries again later.
     pub(super) fn letters_ended(&mut self, now: Now, key: &Key, life: u64, offsets: Result<Vec<i64>, ErrorCode>) {
         let Some(share) = self.local.share_mut(key).filter(|share| share.life == life) else { return };
-        match offsets {
+        let why = match offsets {
             Ok(offsets) => {
                 share.window.iter_mut().for_each(|window| window.archive(&offsets));
-                (share.letters, share.has_warned) = (Letters::Idle, false);
+                (share.letters, share.stall) = (Letters::Idle, None);
                 self.sharing.woken.insert(key.clone());
+                return;
             }
-            Err(ErrorCode::InvalidRecord) => self.pause_letters(now, key, "the topic demands keys or schemas"),
-            Err(error) => self.pause_letters(now, key, error.name()),
+            Err(ErrorCode::InvalidRecord) => "The dead-letter topic demands keys or schemas.".to_owned(),
+            Err(ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge) => {
+                "A letter is too large. Raise max.message.bytes or segment.bytes of the dead-letter topic.".to_owned()
+            }
+            Err(ErrorCode::RequestTimedOut) => {
+                "The dead-letter topic takes no records: it has no leader, too few replicas in sync, or a full disk.".to_owned()
+            }
+            Err(error) => format!("The dead-letter topic refuses the letters with {}.", error.name()),
+        };
+        let why = self.letter_route(now, key).err().unwrap_or(why);
+        self.pause_letters(now, key, why);
+    }
+
+    fn rest_letters(&mut self, key: &Key, until: Instant) {
+        if let Some(share) = self.local.share_mut(key) {
+            share.letters = Letters::PausedUntil(until);
+            self.sharing.woken.insert(key.clone());
         }
     }
 
-    fn pause_letters(&mut self, now: Now, key: &Key, why: &str) {
+    fn pause_letters(&mut self, now: Now, key: &Key, why: String) {
+        self.rest_letters(key, now.monotonic.plus_ms(PAUSE_MS));
         let (partition, Some(share)) = (self.label(key.log_id), self.local.share_mut(key)) else { return };
-        share.letters = Letters::PausedUntil(now.monotonic.plus_ms(PAUSE_MS));
-        self.sharing.woken.insert(key.clone());
-        if !core::mem::replace(&mut share.has_warned, true) {
-            let (group, topic) = (key.group.as_str(), share.settings.dead_letter_topic.as_deref().unwrap_or_default());
-            self.notices
-                .warn(format!("dead records of share group {group:?} in {partition} wait for the topic {topic:?}: {why}"));
+        if share.stall.as_ref() != Some(&why) {
+            let (group, shown) = (key.group.as_str(), why.replace(char::is_control, "\u{fffd}"));
+            self.notices.warn(format!("dead records of share group {group:?} in {partition} wait for their letters. {shown}"));
+            share.stall = Some(why);
         }
     }
 
@@ -131,8 +165,11 @@ impl Broker {
         if partition.rules().schemas.is_on() || batch.header.producer_id >= 0 || batch.header.is_transactional() {
             return Err(ErrorCode::InvalidRecord);
         }
+        // The topic's codec may make random bytes a little longer.
+        let bytes_max = partition.rules().message_bytes_max;
+        let message_bytes_max = bytes_max + bytes_max / 256 + ORIGIN_BYTES;
         // A broker's clock has set the timestamps.
-        let rules = crate::record::TopicRules { before_ms_max: i64::MAX, after_ms_max: i64::MAX, ..*partition.rules() };
+        let rules = TopicRules { message_bytes_max, before_ms_max: i64::MAX, after_ms_max: i64::MAX, ..*partition.rules() };
         batch.apply_topic_rules(&rules, now.wall, &partition.label).map_err(|fault| fault.error_code())?;
         self.append(log_id, batch, Acks::All, Asker::Share { number });
         Ok(())

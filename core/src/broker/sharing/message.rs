@@ -6,7 +6,10 @@
 //!   1 store:   the same, then | expected stamp u64 | progress, as in its record |
 //!   2 end:     nothing
 //!   3 letters: | record batch |
-//! answer:   | 255 | number u64 | error code i16 | after a load: progress, if any; after an end: high watermark i64 |
+//!   4 reminder: as a load
+//! answer:   | 255 | number u64 | error code i16 | body |
+//!   after a load: progress, if any; after an end: high watermark i64, log start i64;
+//!   after a reminder: why the letters wait, in UTF-8
 //! ```
 //!
 //! Numbers are big-endian. A broker ignores unknown kinds, so a new form takes a new kind.
@@ -21,6 +24,7 @@ const LOAD: u8 = 0;
 const STORE: u8 = 1;
 const END: u8 = 2;
 const LETTERS: u8 = 3;
+const REMINDER: u8 = 4;
 const ANSWER: u8 = 255;
 
 #[derive(Clone, PartialEq, Debug)]
@@ -35,6 +39,7 @@ pub(super) enum Question {
     Store { key: Key, expected: u64, progress: Progress },
     End,
     Letters(Bytes),
+    Reminder(Key),
 }
 
 pub(super) type Answer = Result<Bytes, ErrorCode>;
@@ -74,6 +79,7 @@ impl Message {
             },
             END => Question::End,
             LETTERS => Question::Letters(bytes),
+            REMINDER => Question::Reminder(take_key(&mut bytes)?),
             _ => return None,
         };
         Some(Message::Question { number, log_id, question })
@@ -83,7 +89,7 @@ impl Message {
 impl Question {
     /// Writes the body, and returns the kind.
     fn put(&self, bytes: &mut Vec<u8>) -> u8 {
-        if let Question::Load(key) | Question::Store { key, .. } = self {
+        if let Question::Load(key) | Question::Store { key, .. } | Question::Reminder(key) = self {
             bytes.put_u64(key.log_id.0);
             bytes.put_u32(u32::try_from(key.group.len()).expect("a group id has at most 32,767 bytes"));
             bytes.put_slice(key.group.as_bytes());
@@ -91,6 +97,7 @@ impl Question {
         match self {
             Question::Load(_) => LOAD,
             Question::End => END,
+            Question::Reminder(_) => REMINDER,
             Question::Store { expected, progress, .. } => {
                 bytes.put_u64(*expected);
                 bytes.extend(progress.encode());
@@ -121,7 +128,8 @@ mod tests {
         let asked = |question| Message::Question { number: 1, log_id: LogId(2), question };
         let [one, two, three, four] = [1, 2, 3, 4].map(u64::to_be_bytes);
         let stored = progress.encode();
-        let cases: [(Message, &[&[u8]]); 6] = [
+        let cases: [(Message, &[&[u8]]); 7] = [
+            (asked(Question::Reminder(key.clone())), &[&[4], &one, &two, &three, b"\0\0\0\x01g"]),
             (asked(Question::Load(key.clone())), &[&[0], &one, &two, &three, b"\0\0\0\x01g"]),
             (asked(Question::Store { key, expected: 4, progress }), &[&[1], &one, &two, &three, b"\0\0\0\x01g", &four, &stored]),
             (asked(Question::End), &[&[2], &one, &two]),

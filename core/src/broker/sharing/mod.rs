@@ -8,6 +8,8 @@
 //! | `reads` | reads the log, and gives the records to waiting fetches |
 //! | `turns` | lets a fetch ask its partitions in a fair order |
 //! | `letters` | writes dead letters |
+//! | `stalls` | reminds leaders of the letters that wait, and reports why they wait |
+//! | `holds` | keeps records in the log until their letters are written |
 //! | `calls` | asks the leader of another log, until it answers |
 //! | `message` | the bytes of those questions and answers |
 //! | `log_ends` | asks leaders where their logs begin and end, for administrators |
@@ -17,12 +19,14 @@
 
 mod calls;
 mod figures;
+mod holds;
 mod letters;
 mod log_ends;
 mod message;
 mod partitions;
 mod reads;
 mod requests;
+mod stalls;
 #[cfg(test)]
 mod tests;
 mod turns;
@@ -54,6 +58,10 @@ pub(super) struct Sharing {
     /// The fetches that wait for a share partition in its turn.
     awaited_turns: SortedSet<(Key, u64)>,
     calls: calls::Calls,
+    stalls: stalls::Stalls,
+    holds: holds::Holds,
+    /// When the main loop may unpack the next large batch for dead letters.
+    unpack_at: Instant,
     /// Reads and searches under way, each with the life of its share partition.
     reads: SortedMap<u64, (Key, u64, reads::Read)>,
     /// Look-ups of start offsets that wait for tiered storage.
@@ -86,6 +94,8 @@ enum Timer {
     Call(u64),
     /// A fetch stops waiting for partitions in their turns.
     Turns(u64),
+    Reminders,
+    Deletions,
 }
 
 impl Sharing {
@@ -151,6 +161,8 @@ impl Broker {
                 Timer::Partition(key) => self.share_timer(now, key),
                 Timer::Call(number) => self.send_call(now, number),
                 Timer::Turns(number) => _ = self.sharing.advanced.insert(number),
+                Timer::Reminders => self.remind_leaders(now),
+                Timer::Deletions => self.go_on_deleting(now, out),
             }
         }
     }

@@ -33,7 +33,7 @@ impl Broker {
         let Some((partition, raft)) = self.served(log_id) else { return };
         let Some(settings) = self.tier_settings(partition) else { return };
         let (log, remote, mutant) = (raft.log(), partition.remote().log, self.config.mutant);
-        let start = self.retained_from(now, partition, raft, &settings);
+        let start = self.retained_from(now, partition, raft, &settings).min(self.held_from(log_id));
         let is_current = self.local.controller.applied() >= remote.metadata;
         let command = if !settings.is_enabled && settings.deletes_on_disable && is_current && !remote.segments.is_empty() {
             Some(RemoteCommand::Clear(raft.proposed_start()))
