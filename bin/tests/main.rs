@@ -25,6 +25,7 @@ mod console_schemas;
 mod console_server;
 mod controller_log;
 mod damage;
+mod dead_letters;
 mod dev_plan;
 mod docs;
 mod doctor;

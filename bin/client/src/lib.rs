@@ -77,6 +77,7 @@ mod security;
 mod share_consumer;
 mod share_offsets;
 mod share_session;
+mod share_stalls;
 mod spread;
 pub mod sql;
 mod stream;

@@ -93,6 +93,10 @@ function Details({ group }) {
       ['Protocol', group.protocol], !isShare(group) && group.assignor && ['Assignor', group.assignor],
       ['Coordinator', html`<a href=${link(['brokers', group.coordinator])}>Broker ${group.coordinator}</a>`],
     ]} />
+    ${group.stalls?.length > 0 && html`<${Section} title="Dead letters that wait">
+      <p class="note warn">The broker can't write these dead letters, so the queue stops in their partitions.</p>
+      <${Table} label="Dead letters that wait" rows=${group.stalls.slice(0, ROWS_MAX)} rowKey=${keyOf}
+        columns=${[...PLACE, { label: 'Cause', class: 'name', cell: (p) => p.cause }]} /><${Cut} rows=${group.stalls} /><//>`}
     <${Section} title="Partitions"><${Table} label="Partitions" rows=${rows} rowKey=${keyOf} empty=${html`<${Empty} title="The group has not committed an offset yet" />`} columns=${[
       ...PLACE,
       !isShare(group) && { label: 'Member', class: 'name', cell: (p) => clients.get(p.member) ?? '–' },

@@ -335,6 +335,15 @@ fn describe(client: &mut Client, name: &str) -> Result<Report, Failed> {
     report.add(head);
     report.add(members(&group));
     report.add(if kind == GroupType::Share { share_offsets(client, name)? } else { committed_offsets(client, &group)? });
+    if kind == GroupType::Share {
+        let mut stalls = Section::new("stalls", &["topic", "partition", "why dead letters wait"]);
+        for (at, cause) in client.share_stalls(name)? {
+            stalls.row(vec![at.topic.as_str().into(), at.partition.into(), cause.into()]);
+        }
+        if !stalls.is_empty() {
+            report.add(stalls);
+        }
+    }
     Ok(report)
 }
 

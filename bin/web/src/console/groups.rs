@@ -87,6 +87,10 @@ pub fn describe(call: &mut Call) -> Result<Reply, Refusal> {
     }
     let row = |(at, position)| standing.with_counts(partition(at, position, owners.get(at)), std::iter::once(position));
     shown["partitions"] = standing.partitions.iter().map(row).collect();
+    if kind == GroupType::Share {
+        let stall = |(at, cause): (TopicPartition, String)| json!({ "topic": at.topic.as_str(), "partition": at.partition, "cause": cause });
+        shown["stalls"] = client.share_stalls(&name)?.into_iter().map(stall).collect();
+    }
     Ok(Reply::Json(shown))
 }
 
