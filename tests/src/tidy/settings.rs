@@ -23,6 +23,7 @@ pub const NAMED_ONLY: &[(&str, &str)] = &[
     ("log.roll.jitter.hours", "the coarser form of log.roll.jitter.ms, which is described with its value"),
     ("log.roll.jitter.ms", "see log.roll.jitter.hours"),
     ("sasl.oauthbearer.token.endpoint.url", "a setting of clients, too; the tools read it from a client's file"),
+    ("transaction.two.phase.commit.enable", "a setting of producers, too; SQL refuses it for a query"),
     ("alter.config.policy.class.name", JAVA_CLASS),
     ("client.quota.callback.class", JAVA_CLASS),
     ("create.topic.policy.class.name", JAVA_CLASS),
