@@ -107,6 +107,13 @@ lane_sql_kafka() {
   with_reason python3 tests/lanes/sql.py --kafka && with_reason python3 tests/lanes/sql_rights.py
 }
 
+# SQL's parsers and formatters against the Java libraries that ksqlDB calls, on generated input; needs Java.
+lane_sql_functions() {
+  need_binary
+  draw_seed
+  with_reason python3 tests/lanes/sql_functions.py --seed "$SEED"
+}
+
 # Each input of a query counts once, on the event heap and under madsim.
 lane_sql_seeds() {
   draw_seed
