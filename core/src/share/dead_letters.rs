@@ -7,7 +7,7 @@
 
 use super::Cause;
 use super::read_ahead::{ReadAhead, ReadBatch};
-use crate::limits::{DEAD_LETTER_SOURCE_BYTES_MAX, DECOMPRESSED_BYTES_MAX};
+use crate::limits::{DEAD_LETTER_SOURCE_BYTES_MAX, DECOMPRESSED_BYTES_MAX, REQUEST_BYTES_MAX};
 use crate::record::{BatchBuilder, BatchHeader, Codec, CompressionFault, Draft, Record, Records, decompress_body};
 use core::iter::Peekable;
 
@@ -130,7 +130,7 @@ impl DeadLetters<'_> {
         if self.batch.count() > 0 && self.batch.body_bytes() + bytes > self.bytes_max.min(BATCH_BYTES_TARGET) {
             return Err(Obstacle::Full);
         }
-        let most = self.bytes_max + ORIGIN_BYTES;
+        let most = (self.bytes_max + ORIGIN_BYTES).min(REQUEST_BYTES_MAX);
         if bytes > most.max(PACKED_BYTES_MAX) {
             return Err(Obstacle::LargeLetter { offset, bytes });
         }

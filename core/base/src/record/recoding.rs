@@ -115,6 +115,14 @@ mod tests {
     }
 
     #[test]
+    fn no_setting_lets_a_batch_grow_beyond_the_largest_entry_of_a_log() {
+        let mut bomb = batch(Codec::Zstd, &vec![0; crate::limits::REQUEST_BYTES_MAX]);
+        let rules = rules(Some(Codec::None), 1 << 30);
+        bomb.recode(&rules.codec_rule().expect("it has a codec"));
+        assert_eq!(apply_rules(bomb, &rules).err(), Some(BatchFault::MessageTooLarge));
+    }
+
+    #[test]
     fn a_recompressed_batch_that_is_too_large_is_not_kept() {
         let mut bomb = batch(Codec::Zstd, &[0; 100_000]);
         let sent = bomb.bytes.len();

@@ -18,6 +18,7 @@ use super::compression::{compress_at, decompress_body};
 use super::recoding::CodecRule;
 use super::schema_rule::SchemaRule;
 use super::walker::{Record, Records};
+use crate::limits::REQUEST_BYTES_MAX;
 use crate::time::WallTime;
 use bytes::BytesMut;
 use core::fmt::Display;
@@ -95,8 +96,10 @@ impl CheckedBatch {
         now: WallTime,
         place: &dyn Display,
     ) -> Result<Option<WallTime>, BatchFault> {
+        // No log takes a larger batch, whatever its topic allows. A batch can grow that far when it loses its compression.
+        let bytes_max = rules.message_bytes_max.min(REQUEST_BYTES_MAX);
         let bytes_sent = self.recoded.map_or(self.bytes.len(), |recoded| recoded.bytes_sent);
-        if bytes_sent > rules.message_bytes_max {
+        if bytes_sent > bytes_max {
             return Err(BatchFault::MessageTooLarge);
         }
         if self.breaks(rules, now) {
@@ -105,14 +108,14 @@ impl CheckedBatch {
         if let Some(codec) = rules.codec
             && codec != self.codec()
         {
-            if self.recoded.is_some_and(|recoded| recoded.codec == codec && recoded.bytes > rules.message_bytes_max) {
+            if self.recoded.is_some_and(|recoded| recoded.codec == codec && recoded.bytes > bytes_max) {
                 return Err(BatchFault::MessageTooLarge);
             }
             // Rare: the connection has usually done this, unless the setting has just changed.
             let other = self.compressed_anew(codec, rules.level);
             self.replace(other);
         }
-        if self.bytes.len() > rules.message_bytes_max {
+        if self.bytes.len() > bytes_max {
             return Err(BatchFault::MessageTooLarge);
         }
         if self.bytes.len() > rules.segment_bytes {
