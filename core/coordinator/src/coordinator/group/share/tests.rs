@@ -8,7 +8,7 @@ use crate::coordinator::group::rig::Rig;
 use crate::coordinator::group::{Answer, Ask, Client, Groups, ProgressAction, ProgressByLog, ProgressQuestion, Question};
 use crate::coordinator::rig::World;
 use crate::coordinator::{Caller, Coordinator};
-use crate::limits::{CONSUMER_GROUP_BYTES_MAX, SHARE_GROUPS_MAX};
+use crate::limits::{CONSUMER_GROUP_BYTES_MAX, EXPIRY_BYTES_PER_TURN, SHARE_GROUPS_MAX};
 use crate::protocol::messages::share_group_heartbeat::{Request, Response};
 use crate::protocol::{ErrorCode, Text};
 use crate::sorted::SortedSet;
@@ -87,6 +87,19 @@ fn a_group_remembers_only_the_newest_names_of_its_topics() {
     let topics: Vec<_> =
         listed.iter().map(|(log_id, state)| (rig.world.context().cluster.partition_of(*log_id), state.end)).collect();
     assert_eq!(topics, [(Some((ids[1], 0)), 0)]);
+}
+
+#[test]
+fn a_long_group_id_does_not_multiply_the_bytes_of_a_heartbeat() {
+    let (rig, group_id) = (&mut rig(), Text::from("g".repeat(32_000)));
+    for round in 0..3 {
+        let names = (0..NAMES_MAX).map(|number| format!("absent-{round}-{number}").into()).collect();
+        let request = Request { group_id: group_id.clone(), subscribed_topic_names: Some(names), ..beat("a", 0) };
+        assert_eq!(send(rig, request).error_code, 0);
+        let bytes: usize = rig.written_bytes().iter().map(|record| record.key.len()).sum();
+        assert!(bytes <= EXPIRY_BYTES_PER_TURN, "{bytes} in round {round}");
+    }
+    assert!(!rig.groups().progress(&group_id).is_empty(), "it remembers some names");
 }
 
 fn progress(rig: &mut Rig, action: ProgressAction) -> Result<ProgressByLog, ErrorCode> {
