@@ -95,6 +95,20 @@ impl Progress {
         Progress { stamp, leader_epoch, ..self }
     }
 
+    /// The state after a reset to an offset that its log has reached. An even stamp tells it from an unchecked one.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn reset(offset: i64, random: u64) -> Progress {
+        Progress::at(offset).stamped((random | 2) & !1, -1)
+    }
+
+    /// Whether it is the reset of a release that accepted an offset beyond the end of the log.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_unchecked_reset(&self) -> bool {
+        self.leader_epoch == -1 && self.stamp & 1 == 1
+    }
+
     /// The first unfinished offset: Kafka's share-partition start offset.
     #[must_use]
     pub fn start(&self) -> i64 {

@@ -8,6 +8,7 @@
 //! real Kafka: the cases `configs-*` in `tests/golden`.
 
 use super::View;
+use crate::config::share::DEAD_LETTER_USER;
 use crate::config::{
     BROKER_SETTINGS, BrokerLayers, CLIENT_METRICS_SETTINGS, Effective, GROUP_SETTINGS, Setting, Source, Synonym,
     THROTTLE_SETTINGS, Values, broker_setting, broker_value, cluster_values, described_settings, resource_value, store_setting,
@@ -144,7 +145,10 @@ fn describe(view: &View<'_>, request: &DescribeConfigsRequest, resource: &Resour
             let own = view.cluster.configs(&ConfigResource::Group(name.to_string()));
             let further = crate::config::DEAD_LETTER_GROUP_SETTINGS.iter().filter(|setting| own.contains_key(setting.name));
             let asked = GROUP_SETTINGS.iter().chain(further).filter(|setting| is_asked(setting.name));
-            Ok(asked.map(|setting| entry(request, setting, resource_value(setting, own, Source::Group, layers))).collect())
+            let asks_user = resource.configuration_keys.iter().flatten().any(|key| key.as_str() == DEAD_LETTER_USER);
+            let user = asks_user.then(|| super::dead_letter_settings::describe_user(view, own)).flatten();
+            let described = asked.map(|setting| entry(request, setting, resource_value(setting, own, Source::Group, layers)));
+            Ok(described.chain(user).collect())
         }
         _ => Err((ErrorCode::InvalidRequest, MALFORMED.into())),
     }

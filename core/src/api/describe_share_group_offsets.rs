@@ -95,11 +95,13 @@ impl OffsetsReport {
         response::Topics { topic_id: topic.map_or(Uuid::ZERO, |topic| topic.id.into()), topic_name: asked.topic_name, partitions }
     }
 
-    /// Takes the offsets of a log. Without them, the lag stays unknown.
+    /// Takes the offsets of a log. Without them, the lag stays unknown. So does that of a start beyond the end, because the group
+    /// skips records there.
     pub(crate) fn settle(&mut self, log_id: LogId, log: Option<Range<i64>>) {
         for OpenLag { place: [group, topic, partition], progress } in self.open.remove(&log_id).unwrap_or_default() {
             let unknown = Backlog { start: progress.start(), lag: -1 };
-            let Backlog { start, lag } = log.as_ref().map_or(unknown, |log| Backlog::of(&progress, log));
+            let known = log.as_ref().filter(|log| !progress.is_unchecked_reset() || progress.end <= log.end);
+            let Backlog { start, lag } = known.map_or(unknown, |log| Backlog::of(&progress, log));
             let entry = &mut self.response.groups[group].topics[topic].partitions[partition];
             (entry.start_offset, entry.lag) = (start, lag);
         }

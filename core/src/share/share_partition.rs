@@ -38,6 +38,8 @@ pub(crate) struct SharePartition {
     pub(crate) letters: Letters,
     /// Why the last attempt to write dead letters has failed.
     pub(crate) stall: Option<String>,
+    /// The offset of a letter that is too large, and the topic's limit at that time. Another attempt would only cost time.
+    pub(crate) misfit: Option<(i64, usize)>,
     /// When the leader looks whether it still needs this state.
     pub(crate) review_at: Instant,
     /// Whether a request has come since the last review.
@@ -86,6 +88,7 @@ impl SharePartition {
             unstored: SortedSet::new(),
             letters: Letters::Idle,
             stall: None,
+            misfit: None,
             review_at,
             is_used: true,
         }

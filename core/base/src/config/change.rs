@@ -239,7 +239,7 @@ fn check_client_metrics(values: Values) -> Result<Values, ChangeFault> {
 fn check_group(values: Values, file: &Values) -> Result<Values, ChangeFault> {
     let mut kept = Values::new();
     for (name, value) in values {
-        if name == super::share::DEAD_LETTER_USER {
+        if name == super::share::DEAD_LETTER_USER || name == super::share::DEAD_LETTER_RESTORE {
             kept.insert(name, value);
             continue;
         }

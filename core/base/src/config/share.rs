@@ -9,9 +9,13 @@ use crate::protocol::Text;
 pub const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
 #[doc(hidden)]
 pub const DEAD_LETTER_COPY: &str = "errors.deadletterqueue.copy.record.enable";
-/// Brokers add this setting to a change of the two above. Clients can neither see nor change it.
+/// Brokers add this setting to a change of the two above. Clients can't change it. A super user sees it by asking for it by name.
 #[doc(hidden)]
 pub const DEAD_LETTER_USER: &str = "ottla.dead.letter.user";
+/// With this name, a super user sets the two settings as another cluster had them, even if their topic takes no letters. The value is
+/// that of [`DEAD_LETTER_USER`], or empty for none. No cluster stores it.
+#[doc(hidden)]
+pub const DEAD_LETTER_RESTORE: &str = "ottla.dead.letter.restore";
 #[doc(hidden)]
 pub const TAKES_DEAD_LETTERS: &str = "errors.deadletterqueue.group.enable";
 

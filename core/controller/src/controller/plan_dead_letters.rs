@@ -6,7 +6,7 @@
 use super::config_resource::ConfigResource;
 use super::request::Refusal;
 use super::state::{ClusterState, TopicState};
-use crate::config::share::{DEAD_LETTER_COPY, DEAD_LETTER_TOPIC, DEAD_LETTER_USER, TAKES_DEAD_LETTERS};
+use crate::config::share::{DEAD_LETTER_COPY, DEAD_LETTER_RESTORE, DEAD_LETTER_TOPIC, DEAD_LETTER_USER, TAKES_DEAD_LETTERS};
 use crate::config::{BrokerLayers, Change, Edit, TopicSettings, Values};
 use crate::protocol::ErrorCode;
 
@@ -42,10 +42,16 @@ pub(super) fn check_group(
     values: &mut Values,
     layers: BrokerLayers<'_>,
 ) -> Result<(), Refusal> {
+    let restored = values.remove(DEAD_LETTER_RESTORE);
     let Some(topic) = values.get(DEAD_LETTER_TOPIC).filter(|name| !name.is_empty()) else {
         values.remove(DEAD_LETTER_USER);
         return Ok(());
     };
+    if let Some(user) = restored {
+        values.remove(DEAD_LETTER_USER);
+        values.extend((!user.is_empty()).then(|| (DEAD_LETTER_USER.to_owned(), user)));
+        return Ok(());
+    }
     let sets = |setting: &str| match change {
         Change::Replace(all) => all.iter().any(|(name, _)| name == setting),
         Change::Edit(edits) => edits.iter().any(|(name, edit)| name == setting && matches!(edit, Edit::Set(_))),

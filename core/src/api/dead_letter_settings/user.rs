@@ -35,7 +35,7 @@ impl LetterUser {
         text
     }
 
-    fn decode(mut text: &str) -> Option<LetterUser> {
+    pub(super) fn decode(mut text: &str) -> Option<LetterUser> {
         let mut fields = Vec::new();
         while !text.is_empty() {
             let (length, rest) = text.split_once(':')?;

@@ -13,7 +13,7 @@ use crate::coordinator::Caller;
 use crate::coordinator::group::{self, Client, Groups, ProgressAction, ProgressByLog, ProgressQuestion};
 use crate::ids::{BrokerId, LeaderEpoch, LogId};
 use crate::output::Outputs;
-use crate::protocol::ErrorCode;
+use crate::protocol::{ErrorCode, Text};
 use crate::raft::MessageKind;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::time::{Instant, Now};
@@ -54,6 +54,7 @@ pub(super) enum Purpose {
     Lag { request: u64 },
     Letters { key: Key, life: u64, offsets: Vec<i64> },
     Reminder(Key),
+    Census(Text),
 }
 
 impl Broker {
@@ -84,8 +85,7 @@ impl Broker {
         let Some(call) = self.sharing.calls.open.get_mut(&number) else { return };
         let wait_ms = match call.purpose {
             Purpose::Load(_) | Purpose::Store { .. } => u64::MAX,
-            Purpose::Lag { .. } => LAG_WAIT_MS,
-            Purpose::Reminder(_) => LAG_WAIT_MS,
+            Purpose::Lag { .. } | Purpose::Reminder(_) | Purpose::Census(_) => LAG_WAIT_MS,
             Purpose::Letters { .. } if is_barred => 0,
             Purpose::Letters { .. } => LETTERS_WAIT_MS,
         };
@@ -143,6 +143,11 @@ impl Broker {
                 self.answer_call(own, Ok(cause));
                 return Ok(());
             }
+            Question::Census(key) => {
+                let logs = self.logs_with_letters(log_id, &key.group)?;
+                self.answer_call(own, Ok(logs));
+                return Ok(());
+            }
             Question::Letters(batch) => return self.append_letters(now, own, log_id, &batch),
             Question::End => {
                 let start = self.local.partitions.get(log_id).map_or(0, |partition| partition.log_start(raft).0);
@@ -190,6 +195,7 @@ impl Broker {
                 self.log_end_known(now, request, call.log_id, log, out);
             }
             (Purpose::Reminder(key), answer) => self.reminder_answered(&key, answer),
+            (Purpose::Census(group), answer) => self.census_answered(now, &group, call.began, answer),
             (Purpose::Letters { key, life, offsets }, answer) => self.letters_ended(now, &key, life, answer.map(|_| offsets)),
         }
     }

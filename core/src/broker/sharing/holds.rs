@@ -2,32 +2,51 @@
 //! letter that is on its way, and fails for one that can't go on.
 //!
 //! A new leader does not know these records until the coordinators remind it (`stalls`). So in a cluster where a group copies
-//! records, it deletes nothing for [`NEW_LEADER_MS`].
+//! records, it deletes nothing for [`NEW_LEADER_MS`]. A coordinator may be away for longer. So before the first deletion, the leader
+//! takes a *census*: it asks the coordinator of each such group where letters wait.
 
-use super::Timer;
+use super::calls::Purpose;
+use super::message::{Answer, Question};
+use super::{Key, Timer};
 use crate::broker::Broker;
 use crate::broker::parking::Parked;
 use crate::broker::work::Work;
 use crate::config::share::{DEAD_LETTER_COPY, DEAD_LETTER_TOPIC};
-use crate::controller::ConfigResource;
+use crate::controller::{ConfigResource, LETTER_USER_LEVEL};
+use crate::coordinator::group;
 use crate::ids::{LogId, Offset, Term};
 use crate::output::Outputs;
 use crate::protocol::{ErrorCode, Text};
 use crate::share::Standing;
 use crate::share::share_partition::SharePartition;
-use crate::sorted::SortedMap;
+use crate::sorted::{SortedMap, SortedSet};
 use crate::time::{Instant, Now};
+use bytes::Buf;
 
 const NEW_LEADER_MS: u64 = 5_000;
 /// Milliseconds between two looks at a deletion that waits.
 const LOOK_MS: u64 = 50;
+/// Milliseconds after a census until retention makes up for the look that had to wait.
+const RETENTION_MS: u64 = 1_000;
 
 #[derive(Debug, Default)]
 pub(super) struct Holds {
     /// Until when this broker counts as the new leader of a log.
     new_until: SortedMap<LogId, Instant>,
+    /// The logs whose share partitions were dropped while letters may have needed them. They need a census too.
+    forgotten: SortedSet<LogId>,
+    censuses: SortedMap<Text, Census>,
     /// The new starts that are not proposed yet, each with its parked request.
     deletions: Vec<(u64, LogId, Offset)>,
+}
+
+/// What the coordinator of one group has told.
+#[derive(Debug, Default)]
+struct Census {
+    /// When the broker asked the last question that got its answer.
+    known_at: Instant,
+    is_open: bool,
+    has_warned: bool,
 }
 
 impl Broker {
@@ -38,17 +57,72 @@ impl Broker {
         }
     }
 
-    /// Forgets the elections that no longer hold a log. Call it before [`Broker::held_from`].
+    /// Call it before a share partition is dropped.
+    pub(super) fn hold_without(&mut self, key: &Key) {
+        if self.copies_letters(&key.group) && self.local.share(key).is_some_and(|share| first(share, is_dead).is_some()) {
+            self.sharing.holds.forgotten.insert(key.log_id);
+        }
+    }
+
+    /// Forgets the elections that no longer hold a log, and begins the census for the others. Call it before [`Broker::held_from`].
     pub(in crate::broker) fn review_holds(&mut self, now: Now) {
-        if self.sharing.holds.new_until.is_empty() {
+        let holds = &mut self.sharing.holds;
+        for log_id in core::mem::take(&mut holds.forgotten) {
+            let until = holds.new_until.entry(log_id).or_default();
+            *until = now.monotonic.max(*until);
+        }
+        if holds.new_until.is_empty() {
             return;
         }
-        let cluster = self.local.controller.state();
-        let mut groups =
-            cluster.config_resources().filter_map(|it| if let ConfigResource::Group(id) = it { Some(id) } else { None });
+        let due = holds.new_until.values().copied().filter(|until| *until <= now.monotonic).max();
+        let groups =
+            self.cluster().config_resources().filter_map(|it| if let ConfigResource::Group(id) = it { Some(id) } else { None });
+        let groups: SortedSet<Text> = groups.filter(|group| self.copies_letters(group)).map(|id| id.as_str().into()).collect();
         // Until it has registered, the broker may not know all settings.
-        let may_copy = !self.before_registration.is_open() || groups.any(|group| self.copies_letters(group));
-        self.sharing.holds.new_until.retain(|_, until| may_copy && *until > now.monotonic);
+        let may_copy = !self.before_registration.is_open() || !groups.is_empty();
+        self.sharing.holds.censuses.retain(|group, _| groups.contains(group));
+        let known_at = groups.into_iter().map(|group| self.take_census(now, group, due)).fold(now.monotonic, Instant::min);
+        self.sharing.holds.new_until.retain(|_, until| may_copy && *until > known_at);
+    }
+
+    /// Asks a group's coordinator, unless it has answered since `due`. Returns the time up to which the broker knows its letters.
+    fn take_census(&mut self, now: Now, group: Text, due: Option<Instant>) -> Instant {
+        let partition = self.local.view(now).coordinator_partition(group::TOPIC, &group);
+        let coordinator = partition.and_then(|partition| self.cluster().log_of(group::TOPIC, partition));
+        // Below that level, the coordinator may be of a release that never answers.
+        let Some(log_id) = coordinator.filter(|_| self.cluster().level() >= LETTER_USER_LEVEL) else { return now.monotonic };
+        let census = self.sharing.holds.censuses.entry(group.clone()).or_default();
+        let known_at = census.known_at;
+        if !census.is_open && due.is_some_and(|due| due > known_at) {
+            census.is_open = true;
+            self.call(now, log_id, Question::Census(Key::new(log_id, &group)), Purpose::Census(group));
+        }
+        known_at
+    }
+
+    /// Loads the share partitions in which letters wait, so that they hold their records.
+    pub(super) fn census_answered(&mut self, now: Now, group: &Text, asked_at: Instant, answer: Answer) {
+        let outcome = answer.and_then(|mut bytes| {
+            while let Ok(log_id) = bytes.try_get_u64().map(LogId) {
+                if self.local.replicas.group(log_id).is_some_and(|raft| raft.is_leader()) {
+                    self.reminded(now, &Key::new(log_id, group))?;
+                }
+            }
+            Ok(())
+        });
+        let Some(census) = self.sharing.holds.censuses.get_mut(group) else { return };
+        if outcome.is_ok() {
+            *census = Census { known_at: asked_at, ..Census::default() };
+            self.retention_at = self.retention_at.min(now.monotonic.plus_ms(RETENTION_MS));
+            return;
+        }
+        census.is_open = false;
+        if !core::mem::replace(&mut census.has_warned, true) {
+            self.notices.warn(format!(
+                "partitions with a new leader keep all records until share group {:?} has a coordinator, or {DEAD_LETTER_COPY}=false",
+                group.as_str()
+            ));
+        }
     }
 
     fn copies_letters(&self, group: &str) -> bool {
@@ -88,7 +162,6 @@ impl Broker {
         self.review_holds(now);
         let mut has_refused = false;
         for (request, log_id, start) in core::mem::take(&mut self.sharing.holds.deletions) {
-            let is_dead = |standing| matches!(standing, Standing::Dead(_));
             let needing =
                 self.copying_shares(log_id).filter(|(_, share)| first(share, is_dead).is_some_and(|first| first < start.0));
             let stalls: Vec<_> = needing.map(|(group, share)| Some((group.clone(), share.stall.clone()?))).collect();
@@ -113,6 +186,10 @@ impl Broker {
             self.look_at_deletions(now, out);
         }
     }
+}
+
+fn is_dead(standing: Standing) -> bool {
+    matches!(standing, Standing::Dead(_))
 }
 
 /// The first offset whose state passes the test. While the state loads, that may be any offset.

@@ -13,7 +13,7 @@ use crate::config::TopicSettings;
 use crate::config::share::{DEAD_LETTER_COPY, DEAD_LETTER_TOPIC};
 use crate::controller::{ConfigResource, TopicState, dead_letter_topic};
 use crate::ids::LogId;
-use crate::limits::DEAD_LETTER_SOURCE_BYTES_MAX;
+use crate::limits::REQUEST_BYTES_MAX;
 use crate::mutant::Mutant;
 use crate::output::Outputs;
 use crate::partition::{Acks, AppendEnd, Asker};
@@ -27,13 +27,13 @@ use bytes::Bytes;
 
 /// Milliseconds between two attempts.
 const PAUSE_MS: u64 = 1_000;
-/// The main loop unpacks large batches at this pace for all groups together, so that it keeps its time for clients.
-const UNPACKED_BYTES_PER_MS: usize = 16 * 1024;
 
 /// Where a group's letters go at present.
 pub(super) struct Route<'a> {
     target: &'a TopicState,
     copies_records: bool,
+    /// The largest batch that the target takes.
+    bytes_max: usize,
 }
 
 impl Broker {
@@ -43,12 +43,15 @@ impl Broker {
         let offsets: Vec<i64> = share.dead().map(|(offset, ..)| offset).collect();
         let Some(first) = offsets.first() else { return };
         let Some((replica, raft)) = self.local.view(now).replica(key.log_id) else { return };
+        let from = replica.log_start(raft).0.max(*first);
         match self.letter_route(now, key) {
+            Ok(Some(route)) if route.copies_records && share.misfit == Some((from, route.bytes_max)) => {
+                return self.rest_letters(key, now.monotonic.plus_ms(PAUSE_MS));
+            }
             Ok(Some(_)) => {}
             Ok(None) => return self.letters_ended(now, key, share.life, Ok(offsets)),
             Err(why) => return self.pause_letters(now, key, why),
         }
-        let from = replica.log_start(raft).0.max(*first);
         let range = from..raft.high_watermark().0.max(from.saturating_add(1));
         if let Some(read) = self.read_for_share(now, key, range, Reader::Letters, out) {
             self.send_letters(now, key, read);
@@ -62,7 +65,10 @@ impl Broker {
         let (source, _) = self.named_partition(key.log_id).ok_or("The topic of the records no longer exists.")?;
         let copies_records = own.get(DEAD_LETTER_COPY).is_some_and(|copy| copy == "true");
         view.check_letter_rights(own, name, copies_records.then_some(source))?;
-        Ok(Some(Route { target: dead_letter_topic(self.cluster(), name, view.layers())?, copies_records }))
+        let target = dead_letter_topic(self.cluster(), name, view.layers())?;
+        let settings = TopicSettings::resolve(view.layers(), &target.configs);
+        let bytes_max = settings.max_message_bytes.min(settings.segment_bytes).unsigned_abs() as usize;
+        Ok(Some(Route { target, copies_records, bytes_max }))
     }
 
     /// The dead records are read: sends one batch of letters.
@@ -71,14 +77,13 @@ impl Broker {
             Ok(read) => read,
             Err(error) => return self.pause_letters(now, key, format!("The leader can't read the records: {}.", error.name())),
         };
-        let Route { target, copies_records } = match self.letter_route(now, key) {
+        let Route { target, copies_records, bytes_max } = match self.letter_route(now, key) {
             Ok(Some(route)) => route,
             Ok(None) => return self.rest_letters(key, now.monotonic),
             Err(why) => return self.pause_letters(now, key, why),
         };
         let Some((share, (topic, partition))) = self.local.share(key).zip(self.named_partition(key.log_id)) else { return };
         let Some((replica, raft)) = self.local.view(now).replica(key.log_id) else { return };
-        let settings = TopicSettings::resolve(self.local.controller.layers(), &target.configs);
         let mut letters = DeadLetters {
             group: &key.group,
             topic,
@@ -86,27 +91,31 @@ impl Broker {
             timestamp: now.wall.0,
             is_own_topic: target.name == topic,
             copies_records,
-            bytes_max: settings.max_message_bytes.min(settings.segment_bytes).unsigned_abs() as usize,
-            may_unpack_large: self.sharing.unpack_at <= now.monotonic,
+            bytes_max,
+            may_unpack_large: self.sharing.unpacking.turn_of(key) <= now.monotonic,
             ..DeadLetters::default()
         };
         let obstacle = letters.fill(share.dead(), replica.log_start(raft).0, &read).err();
         let (life, DeadLetters { batch, offsets, unpacked, .. }) = (share.life, letters);
         let log_id = target.partitions[partition.unsigned_abs() as usize % target.partitions.len()].log_id;
-        if unpacked > DEAD_LETTER_SOURCE_BYTES_MAX {
-            let pause_ms = (unpacked / UNPACKED_BYTES_PER_MS) as u64;
-            self.sharing.unpack_at = self.sharing.unpack_at.max(now.monotonic.plus_ms(pause_ms));
-        }
+        self.sharing.unpacking.pay(now.monotonic, unpacked);
         match obstacle.filter(|_| offsets.is_empty()) {
-            Some(Obstacle::LargeBatch) => return self.rest_letters(key, self.sharing.unpack_at),
+            Some(Obstacle::LargeBatch) => {
+                let turn = self.sharing.unpacking.wait(key);
+                return self.rest_letters(key, turn);
+            }
             Some(Obstacle::LargeLetter { offset, bytes }) => {
-                let why = format!(
-                    "The letter of offset {offset} has {bytes} bytes. Raise max.message.bytes of the dead-letter topic, or set {DEAD_LETTER_COPY}=false."
-                );
-                return self.pause_letters(now, key, why);
+                let remedy = if bytes > REQUEST_BYTES_MAX {
+                    "No topic takes so many. Save the record, and"
+                } else {
+                    "Raise max.message.bytes of the dead-letter topic, or"
+                };
+                let why = format!("The letter of offset {offset} has {bytes} bytes. {remedy} set {DEAD_LETTER_COPY}=false.");
+                self.pause_letters(now, key, why);
+                return self.local.share_mut(key).into_iter().for_each(|share| share.misfit = Some((offset, bytes_max)));
             }
             Some(Obstacle::Full) | None if batch.count() == 0 => return self.letters_ended(now, key, life, Ok(offsets)),
-            Some(Obstacle::Full) | None => {}
+            Some(Obstacle::Full) | None => self.sharing.unpacking.leave(key),
         }
         if let Some(share) = self.local.share_mut(key) {
             share.letters = Letters::Busy;
@@ -123,7 +132,8 @@ impl Broker {
         let why = match offsets {
             Ok(offsets) => {
                 share.window.iter_mut().for_each(|window| window.archive(&offsets));
-                (share.letters, share.stall) = (Letters::Idle, None);
+                (share.letters, share.stall, share.misfit) = (Letters::Idle, None, None);
+                self.sharing.unpacking.leave(key);
                 self.sharing.woken.insert(key.clone());
                 return;
             }
@@ -149,7 +159,9 @@ impl Broker {
 
     fn pause_letters(&mut self, now: Now, key: &Key, why: String) {
         self.rest_letters(key, now.monotonic.plus_ms(PAUSE_MS));
+        self.sharing.unpacking.leave(key);
         let (partition, Some(share)) = (self.label(key.log_id), self.local.share_mut(key)) else { return };
+        share.misfit = None;
         if share.stall.as_ref() != Some(&why) {
             let (group, shown) = (key.group.as_str(), why.replace(char::is_control, "\u{fffd}"));
             self.notices.warn(format!("dead records of share group {group:?} in {partition} wait for their letters. {shown}"));

@@ -7,9 +7,10 @@
 //!   2 end:     nothing
 //!   3 letters: | record batch |
 //!   4 reminder: as a load
+//!   5 census:  as a load; the log id has no meaning
 //! answer:   | 255 | number u64 | error code i16 | body |
 //!   after a load: progress, if any; after an end: high watermark i64, log start i64;
-//!   after a reminder: why the letters wait, in UTF-8
+//!   after a reminder: why the letters wait, in UTF-8; after a census: the log ids u64 in which letters of the group wait
 //! ```
 //!
 //! Numbers are big-endian. A broker ignores unknown kinds, so a new form takes a new kind.
@@ -25,6 +26,7 @@ const STORE: u8 = 1;
 const END: u8 = 2;
 const LETTERS: u8 = 3;
 const REMINDER: u8 = 4;
+const CENSUS: u8 = 5;
 const ANSWER: u8 = 255;
 
 #[derive(Clone, PartialEq, Debug)]
@@ -40,6 +42,7 @@ pub(super) enum Question {
     End,
     Letters(Bytes),
     Reminder(Key),
+    Census(Key),
 }
 
 pub(super) type Answer = Result<Bytes, ErrorCode>;
@@ -80,6 +83,7 @@ impl Message {
             END => Question::End,
             LETTERS => Question::Letters(bytes),
             REMINDER => Question::Reminder(take_key(&mut bytes)?),
+            CENSUS => Question::Census(take_key(&mut bytes)?),
             _ => return None,
         };
         Some(Message::Question { number, log_id, question })
@@ -89,7 +93,7 @@ impl Message {
 impl Question {
     /// Writes the body, and returns the kind.
     fn put(&self, bytes: &mut Vec<u8>) -> u8 {
-        if let Question::Load(key) | Question::Store { key, .. } | Question::Reminder(key) = self {
+        if let Question::Load(key) | Question::Store { key, .. } | Question::Reminder(key) | Question::Census(key) = self {
             bytes.put_u64(key.log_id.0);
             bytes.put_u32(u32::try_from(key.group.len()).expect("a group id has at most 32,767 bytes"));
             bytes.put_slice(key.group.as_bytes());
@@ -98,6 +102,7 @@ impl Question {
             Question::Load(_) => LOAD,
             Question::End => END,
             Question::Reminder(_) => REMINDER,
+            Question::Census(_) => CENSUS,
             Question::Store { expected, progress, .. } => {
                 bytes.put_u64(*expected);
                 bytes.extend(progress.encode());
@@ -128,7 +133,8 @@ mod tests {
         let asked = |question| Message::Question { number: 1, log_id: LogId(2), question };
         let [one, two, three, four] = [1, 2, 3, 4].map(u64::to_be_bytes);
         let stored = progress.encode();
-        let cases: [(Message, &[&[u8]]); 7] = [
+        let cases: [(Message, &[&[u8]]); 8] = [
+            (asked(Question::Census(key.clone())), &[&[5], &one, &two, &three, b"\0\0\0\x01g"]),
             (asked(Question::Reminder(key.clone())), &[&[4], &one, &two, &three, b"\0\0\0\x01g"]),
             (asked(Question::Load(key.clone())), &[&[0], &one, &two, &three, b"\0\0\0\x01g"]),
             (asked(Question::Store { key, expected: 4, progress }), &[&[1], &one, &two, &three, b"\0\0\0\x01g", &four, &stored]),

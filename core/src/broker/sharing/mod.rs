@@ -8,6 +8,7 @@
 //! | `reads` | reads the log, and gives the records to waiting fetches |
 //! | `turns` | lets a fetch ask its partitions in a fair order |
 //! | `letters` | writes dead letters |
+//! | `unpacking` | lets the letters from large batches take turns |
 //! | `stalls` | reminds leaders of the letters that wait, and reports why they wait |
 //! | `holds` | keeps records in the log until their letters are written |
 //! | `calls` | asks the leader of another log, until it answers |
@@ -30,6 +31,7 @@ mod stalls;
 #[cfg(test)]
 mod tests;
 mod turns;
+mod unpacking;
 
 pub use figures::{ShareGroupMetrics, ShareMetrics};
 pub(super) use log_ends::{AwaitedEnds, Reset};
@@ -60,8 +62,7 @@ pub(super) struct Sharing {
     calls: calls::Calls,
     stalls: stalls::Stalls,
     holds: holds::Holds,
-    /// When the main loop may unpack the next large batch for dead letters.
-    unpack_at: Instant,
+    unpacking: unpacking::Unpacking,
     /// Reads and searches under way, each with the life of its share partition.
     reads: SortedMap<u64, (Key, u64, reads::Read)>,
     /// Look-ups of start offsets that wait for tiered storage.

@@ -136,6 +136,14 @@ impl Broker {
     /// Continues from a stored state. After an unclean election, other records may have offsets that the group has passed.
     fn continue_share(&mut self, key: &Key, mut stored: Progress) {
         let Some(raft) = self.local.replicas.group(key.log_id) else { return };
+        if stored.is_unchecked_reset() && stored.end > raft.log().log_end().0 {
+            let (partition, group, start) = (self.label(key.log_id), key.group.as_str(), stored.end);
+            self.notices.warn(format!(
+                "share group {group:?} was reset to offset {start}, beyond the end of {partition}, and has skipped all records since. \
+                 It goes on at the end. To get those records, reset it again"
+            ));
+            return self.begin_share(key, None);
+        }
         let is_of_earlier_leader = (0..raft.term().leader_epoch().0).contains(&stored.leader_epoch);
         let end = is_of_earlier_leader.then(|| raft.epoch_end(LeaderEpoch(stored.leader_epoch)).1.0);
         if let Some(end) = end.filter(|end| (0..stored.end).contains(end)) {
@@ -208,6 +216,11 @@ impl Broker {
 
     /// Forgets a share partition with its locks and its unstored changes. Its requests get the error.
     pub(super) fn drop_share(&mut self, key: &Key, fault: Fault) {
+        // With this error, the group has no state in the partition, or the partition is gone.
+        if fault.0 != ErrorCode::UnknownTopicOrPartition {
+            self.hold_without(key);
+        }
+        self.sharing.unpacking.leave(key);
         let Some(partition) = self.local.partitions.get_mut(key.log_id) else { return };
         let (place, Some(share)) = (partition.place(), partition.shares.remove(&key.group)) else { return };
         self.sharing.loaded -= 1;

@@ -6,6 +6,7 @@ use super::message::Question;
 use super::{Key, Timer};
 use crate::broker::Broker;
 use crate::coordinator::group::Groups;
+use crate::ids::LogId;
 use crate::protocol::ErrorCode;
 use crate::protocol::messages::describe_share_group_offsets::Response;
 use crate::share::{Progress, Standing};
@@ -61,6 +62,13 @@ impl Broker {
         if !self.sharing.stalls.causes.is_empty() {
             self.remind_at(now.monotonic.plus_ms(REMIND_MS));
         }
+    }
+
+    /// The answer of the coordinator in this log to a census.
+    pub(super) fn logs_with_letters(&self, coordinator: LogId, group: &str) -> Result<Bytes, ErrorCode> {
+        let groups = self.coordinators.groups.runtime.state(coordinator).ok_or(ErrorCode::CoordinatorLoadInProgress)?;
+        let waiting = groups.progress(group).iter().filter(|(_, progress)| has_letters(progress));
+        Ok(waiting.flat_map(|(log_id, _)| log_id.0.to_be_bytes()).collect())
     }
 
     /// The leader's side: goes on with the letters, and returns why they wait.

@@ -98,12 +98,11 @@ fn act(groups: &Groups, turn: &mut Turn<'_>, id: &Text, action: ProgressAction) 
             let topics = topics_of(cluster, starts.keys());
             known_topics::meet(groups, turn, id, topics.iter().copied());
             known_topics::remember(turn, id, stored, topics.iter().map(|topic| topic.name.as_str()));
-            let stamp = turn.context.random | 1;
             let kept = if turn.context.mutant.is(Mutant::ShareResetOnlyForward) { stored } else { &NONE };
             let new: ProgressByLog = starts
                 .into_iter()
                 .map(|(log_id, start)| (log_id, kept.get(&log_id).map_or(start, |old| old.end.max(start))))
-                .map(|(log_id, start)| (log_id, Progress::at(start).stamped(stamp, -1)))
+                .map(|(log_id, start)| (log_id, Progress::reset(start, turn.context.random)))
                 .collect();
             new.iter().for_each(|(log_id, progress)| write(turn, id, *log_id, Some(progress)));
             Ok(new)

@@ -1,7 +1,7 @@
 //! Tests of dead letters.
 
 use super::*;
-use crate::config::share::{DEAD_LETTER_COPY, DEAD_LETTER_TOPIC, DEAD_LETTER_USER, TAKES_DEAD_LETTERS};
+use crate::config::share::{DEAD_LETTER_COPY, DEAD_LETTER_RESTORE, DEAD_LETTER_TOPIC, DEAD_LETTER_USER, TAKES_DEAD_LETTERS};
 use crate::controller::{AccessChange, ConfigResource, ControllerRequest, LETTER_USER_LEVEL};
 use crate::limits::DEAD_LETTER_SOURCE_BYTES_MAX;
 use crate::record::{BatchHeader, Codec, Draft, each_record};
@@ -16,7 +16,7 @@ const BROKER: i8 = 4;
 const GROUP: i8 = 32;
 
 /// The group copies its dead records to the topic `dead`, which has these further settings.
-fn copying(mut queue: Queue, topic: &[(&str, &str)]) -> Queue {
+pub(super) fn copying(mut queue: Queue, topic: &[(&str, &str)]) -> Queue {
     queue.rig.topic("dead", 1, &[&[ENABLED], topic].concat());
     assert_eq!(COPIES.map(|(name, value)| queue.set(name, value)), [0, 0]);
     queue
@@ -94,7 +94,7 @@ fn stored_user(queue: &Queue) -> Option<String> {
 }
 
 /// Each letter as `key:value header=text ...`.
-fn letters(queue: &mut Queue) -> Vec<String> {
+pub(super) fn letters(queue: &mut Queue) -> Vec<String> {
     let answer = queue.rig.ask(&fetch::Request { max_wait_ms: 0, ..crate::api::fetch::tests::from("dead", &[(0, 0)]) }, 12);
     let (mut bytes, mut all) = (answer.responses[0].partitions[0].records.clone().unwrap_or_default().into_bytes(), Vec::new());
     let text = |part: Option<&[u8]>| String::from_utf8_lossy(part.unwrap_or_default()).replace("__dlq.errors.", "");
@@ -184,6 +184,37 @@ fn no_client_can_forge_or_borrow_the_user_of_the_letters() {
     assert!(letters(&mut queue)[0].starts_with(": topic=jobs"), "a letter without a copy needs no READ");
     assert_eq!(edit(&mut queue, Some("alice"), group, &[(DEAD_LETTER_TOPIC, "-")]), "0 ok");
     assert_eq!(stored_user(&queue), None);
+}
+
+#[test]
+fn only_a_super_user_reads_the_user_of_the_letters_and_restores_it() {
+    let mut queue = guarded(LETTER_USER_LEVEL, &["allow User:alice write topic dead"]);
+    let (group, alice) = ((GROUP, "g"), Some("alice"));
+    let shown = |queue: &mut Queue, user, key: Option<&str>| {
+        let configuration_keys = key.map(|key| vec![key.into()]);
+        let resource =
+            describe_configs::request::Resources { resource_type: GROUP, resource_name: "g".into(), configuration_keys };
+        let request = describe_configs::Request { resources: vec![resource], ..Default::default() };
+        let rows = ask_as(queue, user, &request, 4).results.remove(0).configs;
+        rows.into_iter().find(|row| row.name.as_str() == DEAD_LETTER_USER).map(|row| row.value.map(|value| value.to_string()))
+    };
+    assert_eq!(edit(&mut queue, alice, group, &COPIES), "0 ok");
+    let user = stored_user(&queue).expect("the level is finalized");
+    assert_eq!(shown(&mut queue, None, Some(DEAD_LETTER_USER)), Some(Some(user.clone())));
+    assert_eq!((shown(&mut queue, alice, Some(DEAD_LETTER_USER)), shown(&mut queue, None, None)), (Some(None), None));
+    for change in [edit, replace] {
+        assert!(change(&mut queue, alice, group, &[COPIES[0], (DEAD_LETTER_RESTORE, "")]).starts_with("31 "));
+        assert!(change(&mut queue, None, group, &[COPIES[0], (DEAD_LETTER_RESTORE, "nobody")]).starts_with("40 "));
+        assert_eq!(change(&mut queue, None, group, &[(DEAD_LETTER_TOPIC, "absent"), (DEAD_LETTER_RESTORE, "")]), "0 ok");
+        assert_eq!(stored_user(&queue), None);
+        assert_eq!(change(&mut queue, None, group, &[COPIES[0], COPIES[1], (DEAD_LETTER_RESTORE, &user)]), "0 ok");
+        assert_eq!(stored_user(&queue).as_ref(), Some(&user));
+    }
+    assert_eq!(queue.set("share.auto.offset.reset", "earliest"), 0);
+    fail_a_job(&mut queue);
+    assert!(
+        letters(&mut queue).is_empty() && queue.describe().contains("User:alice has set up the dead letters, and lacks READ")
+    );
 }
 
 #[test]
@@ -279,7 +310,7 @@ fn stalled(topic: &[(&str, &str)]) -> Queue {
 }
 
 /// Letters and digits that no codec shortens by half.
-fn noise(bytes: usize) -> Vec<u8> {
+pub(super) fn noise(bytes: usize) -> Vec<u8> {
     let mut state = 1u64;
     let next = || {
         state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
@@ -329,6 +360,25 @@ fn retention_spares_the_record_of_a_letter() {
     repair(&mut queue);
     queue.rig.advance(300_000);
     assert_eq!(log_start(&queue), 2);
+}
+
+#[test]
+fn a_leader_that_no_coordinator_reminds_asks_before_it_deletes() {
+    for is_elected in [false, true] {
+        let mut queue = stalled(&[("retention.ms", "1000")]);
+        let (key, broker) = (queue.key(), &mut queue.rig.broker);
+        broker.sharing.timers.cancel(&crate::broker::sharing::Timer::Reminders);
+        broker.drop_share(&key, (ErrorCode::NotLeaderOrFollower, ""));
+        if is_elected {
+            broker.sharing.holds = Default::default();
+            broker.hold_as_new_leader(queue.rig.now, key.log_id, crate::ids::Term(9));
+        }
+        queue.rig.advance(40_000);
+        assert_eq!(log_start(&queue), 0, "elected {is_elected}");
+        repair(&mut queue);
+        queue.rig.advance(300_000);
+        assert_eq!(log_start(&queue), 2);
+    }
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Tests of share groups, through a whole broker. The probe compares single answers with Kafka's, and the simulator adds faults.
 
+mod large_letters;
 mod letters;
 mod limits;
 mod offsets;
@@ -50,6 +51,11 @@ impl Queue {
         }
         queue.heartbeat(0);
         queue
+    }
+
+    /// The group in the first partition.
+    fn key(&self) -> super::Key {
+        super::Key::new(self.rig.view().cluster.log_of("jobs", 0).expect("it exists"), &"g".into())
     }
 
     fn restart(self) -> Queue {

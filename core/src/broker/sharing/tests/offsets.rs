@@ -1,6 +1,9 @@
 //! Tests where a group begins in new partitions, and the start offsets and lags that administrators see and set.
 
 use super::*;
+use crate::broker::sharing::calls::Purpose;
+use crate::broker::sharing::message::Question;
+use crate::share::Progress;
 
 const LATEST: [(&str, &str); 1] = [("share.auto.offset.reset", "latest")];
 
@@ -133,4 +136,37 @@ fn a_reset_beyond_the_end_is_refused_and_skips_no_later_record() {
     }
     queue.produce(1);
     assert_eq!((figures(&mut queue, 1), queue.fetch("a", 9)), (vec![(17, 1)], vec![(17, 17, 1)]));
+}
+
+/// Stores a state for the first partition, which has none yet.
+fn store(queue: &mut Queue, progress: Progress) {
+    let coordinator = queue.rig.view().cluster.log_of(crate::coordinator::group::TOPIC, 0).expect("it exists");
+    let question = Question::Store { key: queue.key(), expected: 0, progress };
+    let purpose = Purpose::Reminder(queue.key());
+    queue.rig.broker.call(queue.rig.now, coordinator, question, purpose);
+    queue.rig.advance(200);
+}
+
+#[test]
+fn an_old_reset_beyond_the_end_shows_and_ends_with_the_next_fetch() {
+    let mut queue = Queue::new(&LATEST);
+    queue.produce(17);
+    store(&mut queue, Progress::at(1_000).stamped(7, -1));
+    assert_eq!(figures(&mut queue, 1), [(1_000, -1)]);
+    assert_eq!(queue.fetch("a", 9), []);
+    assert!(queue.rig.broker.notices.warnings.iter().any(|line| line.contains("reset to offset 1000, beyond the end")));
+    queue = queue.restart();
+    queue.produce(1);
+    assert_eq!((figures(&mut queue, 1), queue.fetch("a", 9)), (vec![(17, 1)], vec![(17, 17, 1)]));
+}
+
+#[test]
+fn a_leader_with_a_short_log_leaves_a_checked_reset_alone() {
+    for progress in [Progress::reset(20, 7), Progress::at(17).stamped(7, -1)] {
+        let mut queue = Queue::new(&LATEST);
+        queue.produce(17);
+        store(&mut queue, progress.clone());
+        assert_eq!((queue.fetch("a", 9), figures(&mut queue, 1)), (vec![], vec![(progress.end, 0)]));
+        assert!(!queue.rig.broker.notices.warnings.iter().any(|line| line.contains("beyond the end")));
+    }
 }
