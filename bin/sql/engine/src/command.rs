@@ -8,7 +8,8 @@
 //!   "schemas": { SUBJECT: [[COLUMN, SQL TYPE]] } }
 //! ```
 //!
-//! A command that reads the built-in stream also has `"built_in": "CREATE SOURCE STREAM …;"`.
+//! Version 2 has the same form. A command that reads the built-in stream also has `"built_in": "CREATE SOURCE STREAM …;"`. A command
+//! gets the lowest version that has its meaning, so an older server refuses only those that it would get wrong.
 //!
 //! The version also fixes the plan of the statement and the layout of its state. A build that changes either of them must do so
 //! only for a higher version. A replay must not refuse a statement that an earlier build has accepted.
@@ -19,7 +20,7 @@ use ottla_sql_formats::{Encoding, Part, Registry, infer_columns};
 use ottla_sql_language::{Column, Error};
 use serde::{Deserialize, Serialize};
 
-const VERSION: u32 = 1;
+const VERSION_MAX: u32 = 2;
 
 /// The settings of a session, over the server's defaults.
 pub type Properties = BTreeMap<String, String>;
@@ -79,13 +80,14 @@ impl<'a> Resolver<'a> {
     pub fn live(statement: &str, properties: &Properties, cluster: &'a mut dyn Facts) -> Self {
         let (topics, schemas) = Default::default();
         let (statement, properties) = (statement.into(), properties.clone());
-        let command = Command { version: VERSION, statement, properties, topics, schemas, built_in: None };
+        let command = Command { version: 1, statement, properties, topics, schemas, built_in: None };
         Self { command, cluster: Some(cluster) }
     }
 
     pub fn replay(command: &Command) -> Result<Self, Error> {
-        if command.version != VERSION {
-            let message = format!("The stored command has version {}, and this build reads version {VERSION}.", command.version);
+        if !(1..=VERSION_MAX).contains(&command.version) {
+            let message =
+                format!("The stored command has version {}, and this build reads up to version {VERSION_MAX}.", command.version);
             return Err(Error::new(message).with_hint("Run the build that wrote it, or a newer one."));
         }
         Ok(Self { command: command.clone(), cluster: None })
@@ -94,6 +96,14 @@ impl<'a> Resolver<'a> {
     /// Whether the statement is new. A rule that version 1 lacked applies only then, so that stored commands still replay.
     pub fn is_live(&self) -> bool {
         self.cluster.is_some()
+    }
+
+    /// Whether the statement has the rules of version 2. A new command then gets that version, so ask only where they matter.
+    pub fn adopt_version_2(&mut self) -> bool {
+        if self.is_live() {
+            self.command.version = 2;
+        }
+        self.command.version >= 2
     }
 
     /// The registry, except in a replay.

@@ -31,7 +31,15 @@ pub struct Plan {
     /// For each column of a push or pull query, the part of the key or window that it repeats.
     pub(crate) key_fields: Vec<Option<SourceField>>,
     pub(crate) cache: Option<(usize, Duration)>,
+    pub(crate) rules: Rules,
     pub(crate) mutation: Mutation,
+}
+
+/// The parts of a plan that depend on the version of its command. They decide what its state means, so `CREATE OR REPLACE` keeps them.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Rules {
+    /// The rows of a key share their windows, even if they stay in several tasks.
+    pub unites_partitions: bool,
 }
 
 /// A deliberate bug that the simulation must find. Without the feature `mutants`, no program can switch it on.
@@ -132,7 +140,7 @@ pub struct Aggregate {
     pub window: Option<Window>,
     /// A window gives one row, when it closes.
     pub emit_final: bool,
-    /// The input has this key already, so a key stays in the task of its first row.
+    /// The input has this key already, so each row stays in its task.
     pub keeps_key: bool,
 }
 
@@ -207,6 +215,7 @@ impl Plan {
             stops_at_bad_timestamp: false,
             key_fields: Vec::new(),
             cache: None,
+            rules: Rules::default(),
             mutation: Mutation::default(),
         }
     }

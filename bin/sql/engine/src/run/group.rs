@@ -53,7 +53,8 @@ pub struct Grouper {
     /// Pull queries read the groups.
     pub is_materialized: bool,
     pub mutation: Mutation,
-    tasks: u32,
+    pub unites_partitions: bool,
+    pub tasks: u32,
 }
 
 impl Grouper {
@@ -65,6 +66,7 @@ impl Grouper {
             having: plan.steps[step + 1].operator.predicate().cloned(),
             is_materialized: plan.is_materialized,
             mutation: plan.mutation,
+            unites_partitions: plan.rules.unites_partitions,
             tasks: plan.steps[step].partitions,
         }
     }

@@ -13,6 +13,7 @@ mod encoder;
 mod flat_map;
 mod foreign_key_join;
 mod group;
+mod peers;
 mod pipeline;
 mod projection;
 mod query;

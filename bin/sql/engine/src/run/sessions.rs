@@ -4,45 +4,63 @@
 //! apart, so a row touches at most two. The state has them by their start, newest first: a growing session rewrites one entry.
 //!
 //! Each open session has a timer at or before its end. A timer that fires early moves to the end, so rows need not move it.
+//!
+//! A session belongs to the task of its last row, which takes it from the other tasks. See [`Peers`].
 
 use ottla_sql_language::Value;
 
 use super::backlog::{Action, Job};
 use super::group::{Group, Grouper};
+use super::peers::Peers;
 use super::row::{Bounds, Row, Side};
 use super::turn::{Processor, Turn};
 use crate::failure::Failure;
 use crate::plan::Window;
 use crate::state::codec::Cursor;
 use crate::state::key::{Key, Store};
+use crate::state::page::Page;
 
 pub struct Sessions {
     pub grouper: Grouper,
     pub window: Window,
 }
 
+/// An open session. Its end is the timestamp of its group.
+struct Open {
+    task: u32,
+    start: i64,
+    group: Group,
+}
+
 impl Processor for Sessions {
     fn accept(&self, side: Side, row: Row, turn: &mut Turn<'_>) -> Result<(), Failure> {
         let Some(mut row) = self.grouper.assign(row, turn) else { return Ok(()) };
         let (before, now) = turn.clock(self.grouper.operator, row.task)?.advance(side, row.timestamp);
-        let touched = self.touched(&row, turn)?;
+        let peers = Peers::of(&self.grouper, row.task, turn)?;
+        let mut touched = self.touched(&row, row.task, turn)?;
+        if peers.exist() {
+            for task in self.other_tasks(&row, turn)? {
+                touched.extend(self.touched(&row, task, turn)?);
+            }
+            touched.sort_by_key(|open| open.start);
+        }
         row.window = Bounds {
-            start: touched.first().map_or(row.timestamp, |(start, _)| row.timestamp.min(*start)),
-            end: touched.last().map_or(row.timestamp, |(_, group)| row.timestamp.max(group.timestamp)),
+            start: touched.first().map_or(row.timestamp, |open| row.timestamp.min(open.start)),
+            end: touched.last().map_or(row.timestamp, |open| row.timestamp.max(open.group.timestamp)),
         };
-        if row.window.end < now.time() - self.open_ms() {
+        if row.window.end < now.time() - self.open_ms() || self.is_closed_elsewhere(&row, &peers, turn)? {
             turn.space.counters.late_rows += 1;
             return Ok(());
         }
-        if touched.first().is_none_or(|(start, _)| *start != row.window.start) {
+        if touched.first().is_none_or(|open| (open.task, open.start) != (row.task, row.window.start)) {
             self.set_timer(Store::CloseTimers, &row, turn)?;
         }
         if before.time() < now.time() {
-            self.pass_time(row.task, before.time(), now.time(), turn);
+            self.pass_time(row.task, [before.time(), now.time()], &peers, turn)?;
         }
         let mut group = self.merge(&row, touched, turn)?;
-        self.grouper.add(&mut group, &row, now.sequence, turn)?;
-        self.grouper.save(&self.open_key(&row, row.window.start), group, row, turn)
+        self.grouper.add(&mut group, &row, now.sequence + peers.sequence, turn)?;
+        self.grouper.save(&self.open_key(&row.key, row.task, row.window.start), group, row, turn)
     }
 
     /// Fires one timer, since it may move to a place before the next one.
@@ -64,9 +82,9 @@ impl Processor for Sessions {
 }
 
 impl Sessions {
-    /// The open sessions within a gap of the row, each with its start, oldest first.
-    fn touched(&self, row: &Row, turn: &mut Turn<'_>) -> Result<Vec<(i64, Group)>, Failure> {
-        let prefix = self.prefix(Store::OpenSessions, &row.key, row.task);
+    /// A task's open sessions within a gap of the row, oldest first.
+    fn touched(&self, row: &Row, task: u32, turn: &mut Turn<'_>) -> Result<Vec<Open>, Failure> {
+        let prefix = self.prefix(Store::OpenSessions, &row.key, task);
         let (length, gap_ms) = (prefix.len(), self.window.size_ms);
         let range = prefix.span(-row.timestamp.saturating_add(gap_ms)..1);
         let mut sessions = Vec::new();
@@ -74,7 +92,7 @@ impl Sessions {
             let start = Cursor(&key[length..]).number()?.saturating_neg();
             let group = Group::read(Cursor(value), &self.grouper.aggregate)?;
             if group.timestamp >= row.timestamp - gap_ms {
-                sessions.insert(0, (start, group));
+                sessions.insert(0, Open { task, start, group });
             }
             Ok::<_, Failure>(start > row.timestamp)
         };
@@ -86,13 +104,43 @@ impl Sessions {
         needs_more.map(|_| sessions)
     }
 
+    /// The other tasks that have open sessions of the row's key.
+    fn other_tasks(&self, row: &Row, turn: &mut Turn<'_>) -> Result<Vec<u32>, Failure> {
+        let prefix = Key::new(self.grouper.operator, Store::OpenSessions).columns(&row.key);
+        let (mut rest, mut tasks) = (prefix.clone().extensions(), Vec::new());
+        while let Some((key, _)) = Page::read(turn.state, &mut [rest.clone()].into(), 1)?.entries().next() {
+            let task: u32 = Cursor(&key[prefix.len()..]).narrow()?;
+            tasks.extend((task != row.task).then_some(task));
+            rest.start = prefix.clone().number(task).extensions().end;
+        }
+        Ok(tasks)
+    }
+
+    /// Whether the row is within a gap of a session that another task has closed, and is late there.
+    fn is_closed_elsewhere(&self, row: &Row, peers: &Peers, turn: &mut Turn<'_>) -> Result<bool, Failure> {
+        let (gap_ms, mut is_near) = (self.window.size_ms, Ok(false));
+        for (task, _) in peers.times.iter().filter(|(_, time)| row.window.end < time - self.open_ms()) {
+            let prefix = self.prefix(Store::ClosedSessions, &row.key, *task);
+            let (length, range) = (prefix.len(), prefix.span(0..row.timestamp.saturating_add(gap_ms).saturating_add(1)));
+            turn.state.scan(&range.start, &range.end, &mut |key, _| {
+                let mut bounds = Cursor(&key[length..]);
+                is_near = bounds.number().and_then(|_| bounds.number()).map(|end| end >= row.timestamp - gap_ms);
+                matches!(is_near, Ok(false))
+            })?;
+            if !matches!(is_near, Ok(false)) {
+                break;
+            }
+        }
+        is_near
+    }
+
     /// Retracts the sessions that the row's session replaces, and returns their combined state.
-    fn merge(&self, row: &Row, touched: Vec<(i64, Group)>, turn: &mut Turn<'_>) -> Result<Group, Failure> {
+    fn merge(&self, row: &Row, touched: Vec<Open>, turn: &mut Turn<'_>) -> Result<Group, Failure> {
         let aggregate = &self.grouper.aggregate;
         let mut merged: Option<Group> = None;
-        for (start, mut group) in touched {
-            if start != row.window.start {
-                turn.state.delete(&self.open_key(row, start))?;
+        for Open { task, start, mut group } in touched {
+            if (task, start) != (row.task, row.window.start) {
+                turn.state.delete(&self.open_key(&row.key, task, start))?;
             }
             // Kafka Streams retracts a session also if its bounds stay, unless all its rows have one timestamp.
             if group.is_visible && !aggregate.emit_final && row.window.start < row.window.end {
@@ -112,25 +160,29 @@ impl Sessions {
         Ok(merged.unwrap_or_else(|| self.grouper.empty()))
     }
 
-    fn pass_time(&self, task: u32, before: i64, now: i64, turn: &mut Turn<'_>) {
+    fn pass_time(&self, task: u32, times: [i64; 2], peers: &Peers, turn: &mut Turn<'_>) -> Result<(), Failure> {
         let operator = self.grouper.operator;
-        let due = |store, delay_ms| Key::new(operator, store).number(task).span(before - delay_ms..now - delay_ms);
-        let mut job = Job::over(operator, Action::Close, due(Store::CloseTimers, self.open_ms()));
-        job.ranges.extend(self.keeps_closed().then(|| due(Store::ExpiryTimers, self.window.retention_ms)));
+        let passed = peers.passed(operator, task, &self.window, times, turn)?;
+        let retention_ms = if self.grouper.is_materialized { self.window.retention_ms } else { 0 };
+        let expired = [0, 1].map(|at| (times[at] - retention_ms).min(passed[at] - self.open_ms()));
+        let due = |store, [from, to]: [i64; 2]| Key::new(operator, store).number(task).span(from..to);
+        let mut job = Job::over(operator, Action::Close, due(Store::CloseTimers, times.map(|time| time - self.open_ms())));
+        job.ranges.extend((self.keeps_closed() || peers.exist()).then(|| due(Store::ExpiryTimers, expired)));
         turn.defer(job);
+        Ok(())
     }
 
     /// Closes the session of a timer, unless it has grown or has merged into another one.
     fn close(&self, mut session: Row, turn: &mut Turn<'_>) -> Result<(), Failure> {
         let aggregate = &self.grouper.aggregate;
-        let key = self.open_key(&session, session.window.start);
+        let key = self.open_key(&session.key, session.task, session.window.start);
         let Some(group) = turn.get(&key)?.map(|value| Group::read(value, aggregate)).transpose()? else { return Ok(()) };
         if group.timestamp > session.window.end {
             session.window.end = group.timestamp;
             return self.set_timer(Store::CloseTimers, &session, turn);
         }
         turn.state.delete(&key)?;
-        if group.is_visible && self.keeps_closed() {
+        if (group.is_visible && self.keeps_closed()) || Peers::of(&self.grouper, session.task, turn)?.exist() {
             turn.put(&self.closed_key(&session), |out| group.write(out))?;
             self.set_timer(Store::ExpiryTimers, &session, turn)?;
         }
@@ -154,8 +206,8 @@ impl Sessions {
         self.grouper.is_materialized && self.window.retention_ms > self.open_ms()
     }
 
-    fn open_key(&self, row: &Row, start: i64) -> Key {
-        self.prefix(Store::OpenSessions, &row.key, row.task).number(start.saturating_neg())
+    fn open_key(&self, key: &[Value], task: u32, start: i64) -> Key {
+        self.prefix(Store::OpenSessions, key, task).number(start.saturating_neg())
     }
 
     fn closed_key(&self, session: &Row) -> Key {

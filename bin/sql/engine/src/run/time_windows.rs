@@ -2,11 +2,14 @@
 //!
 //! A window is `[start, start + size)`, and closes when `stream time ≥ start + size + grace`. Keys in the state begin with the start,
 //! so the windows that close or expire together are one range. One record can do both to a window: its final row goes out first.
+//!
+//! A window belongs to the task of its first row. Rows of the same key from other partitions find it there, see [`Peers`].
 
 use std::mem::take;
 
 use super::backlog::{Action, Job};
 use super::group::{Group, Grouper};
+use super::peers::Peers;
 use super::row::{Bounds, Row, Side};
 use super::turn::{Processor, Turn};
 use crate::failure::Failure;
@@ -26,23 +29,22 @@ impl Processor for TimeWindows {
         let Some(mut row) = grouper.assign(row, turn) else { return Ok(()) };
         let (before, now) = turn.clock(grouper.operator, row.task)?.advance(side, row.timestamp);
         let (task, first, first_open) = (row.task, window.first_start(row.timestamp), window.first_open(now.time()));
-        turn.space.counters.late_rows += u64::from(first < first_open);
         row.window.start = first.max(first_open);
-        self.add(row, turn)?;
+        self.add(row, first < first_open, turn)?;
         if before.time() < now.time() {
-            self.pass_time(task, before.time(), now.time(), turn);
+            self.pass_time(task, before.time(), now.time(), turn)?;
         }
         Ok(())
     }
 
     fn resume(&self, job: Job, turn: &mut Turn<'_>) -> Result<(), Failure> {
-        if job.action == Action::Expand { self.add(job.row, turn) } else { self.close(job, turn) }
+        if job.action == Action::Expand { self.add(job.row, false, turn) } else { self.close(job, turn) }
     }
 }
 
 impl TimeWindows {
     /// Adds a row to its windows, from the one at `row.window.start` on.
-    fn add(&self, mut row: Row, turn: &mut Turn<'_>) -> Result<(), Failure> {
+    fn add(&self, mut row: Row, mut is_late: bool, turn: &mut Turn<'_>) -> Result<(), Failure> {
         let Self { grouper, window } = self;
         let (first, last) = (row.window.start, window.last_start(row.timestamp));
         let starts = std::iter::successors(Some(first), |start| start.checked_add(window.advance_ms));
@@ -52,13 +54,35 @@ impl TimeWindows {
                 turn.space.jobs.push(Job { operator: grouper.operator, action: Action::Expand, row, ..Job::default() });
                 break;
             }
-            let stored = self.prefix(row.task).number(start).columns(&row.key);
-            let mut group = grouper.load(&stored, turn)?;
+            let Some((stored, mut group)) = self.find(&row, turn)? else {
+                is_late = true;
+                continue;
+            };
             grouper.add(&mut group, &row, 0, turn)?;
             let key = if start == last { take(&mut row.key) } else { row.key.clone() };
             grouper.save(&stored, group, Row { key, values: Vec::new(), ..row }, turn)?;
         }
+        turn.space.counters.late_rows += u64::from(is_late);
         Ok(())
+    }
+
+    /// The group of the row's key and window, with its place in the state. `None` if another task has closed it.
+    fn find(&self, row: &Row, turn: &mut Turn<'_>) -> Result<Option<(Key, Group)>, Failure> {
+        let (Self { grouper, window }, start) = (self, row.window.start);
+        let place = |task| self.prefix(task).number(start).columns(&row.key);
+        let own = place(row.task);
+        if let Some(value) = turn.get(&own)? {
+            return Ok(Some((own, Group::read(value, &grouper.aggregate)?)));
+        }
+        for (task, time) in Peers::of(grouper, row.task, turn)?.times.into_iter().filter(|(_, time)| *time >= start) {
+            let other = place(task);
+            turn.work += 1;
+            if let Some(value) = turn.get(&other)? {
+                let group = Group::read(value, &grouper.aggregate)?;
+                return Ok((start >= window.first_open(time)).then_some((other, group)));
+            }
+        }
+        Ok(Some((own, grouper.empty())))
     }
 
     /// Gives the final rows of windows that have closed.
@@ -82,11 +106,15 @@ impl TimeWindows {
         Ok(())
     }
 
-    fn pass_time(&self, task: u32, before: i64, now: i64, turn: &mut Turn<'_>) {
+    fn pass_time(&self, task: u32, before: i64, now: i64, turn: &mut Turn<'_>) -> Result<(), Failure> {
         let Self { grouper, window } = self;
         let closed = window.first_open(before)..window.first_open(now);
-        let expired =
-            if grouper.is_materialized { window.first_retained(before)..window.first_retained(now) } else { closed.clone() };
+        let passed = Peers::of(grouper, task, turn)?.passed(grouper.operator, task, window, [before, now], turn)?;
+        let first_kept = |time, passed| {
+            let retained = if grouper.is_materialized { window.first_retained(time) } else { i64::MAX };
+            retained.min(window.first_open(passed))
+        };
+        let expired = first_kept(before, passed[0])..first_kept(now, passed[1]);
         if grouper.mutation.expires_before_closing() && grouper.is_materialized {
             turn.defer(Job::over(grouper.operator, Action::Delete, self.prefix(task).span(expired.clone())));
         }
@@ -96,6 +124,7 @@ impl TimeWindows {
         if !expired.is_empty() {
             turn.defer(Job::over(grouper.operator, Action::Delete, self.prefix(task).span(expired)));
         }
+        Ok(())
     }
 
     fn prefix(&self, task: u32) -> Key {

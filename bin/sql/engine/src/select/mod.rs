@@ -21,7 +21,7 @@ use ottla_sql_language::ast::{Query, Relation, SourceKind};
 use crate::catalog::Catalog;
 use crate::command::{Properties, flag};
 use crate::limits::JOINS_MAX;
-use crate::plan::{Input, Mutation, Plan};
+use crate::plan::{Input, Mutation, Plan, Rules};
 use crate::source::Source;
 use builder::Builder;
 use names::Names;
@@ -101,6 +101,7 @@ pub fn plan(
         stops_at_bad_timestamp: flag(properties, "ksql.timestamp.throw.on.invalid")?.unwrap_or(false),
         key_fields,
         cache: cache(properties).filter(|_| is_table && !is_materialized && !is_bounded),
+        rules: Rules::default(),
         mutation: Mutation::default(),
     })
 }

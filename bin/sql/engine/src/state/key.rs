@@ -1,4 +1,4 @@
-//! The entries of the state, for commands of version 1.
+//! The entries of the state, for commands of versions 1 and 2.
 //!
 //! A key begins with two bytes: the operator's number (0 for the query itself), and the store. Below, `key` is the columns of a
 //! row's key, followed by its window's start and a session's end if the source has windows. `row` is a timestamp and a list of

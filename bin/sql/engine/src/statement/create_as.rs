@@ -27,6 +27,9 @@ impl Planner<'_, '_> {
         }
         let with = With::new(&create.properties, CREATE_PROPERTIES, name.position)?;
         let mut plan = self.select(&create.query, Purpose::Create)?;
+        if let Some(running) = self.catalog.creator(name) {
+            plan.rules = running.plan.rules;
+        }
         let result = plan.result().kind;
         if result != *kind {
             return Err(name.error(format!("The query gives a {}.", noun(result))).with_hint(format!("Write CREATE {result}.")));

@@ -10,6 +10,7 @@ mod formats;
 mod queries;
 mod replace;
 mod topic;
+mod version;
 mod with;
 
 use std::sync::Arc;
@@ -120,8 +121,9 @@ impl Planner<'_, '_> {
             let reads_state = !purpose.is_persistent() && query.emit.is_none() && source.kind == SourceKind::Table;
             sources.push(if reads_state { source.clone() } else { self.current_source(&relation.name)? });
         }
-        let plan = select::plan(self.catalog, self.properties(), query, sources, purpose)?;
+        let mut plan = select::plan(self.catalog, self.properties(), query, sources, purpose)?;
         plan.steps.iter().try_for_each(|step| self.check_fields(step.key.iter().chain(&step.columns)))?;
+        plan.rules = self.rules(&plan);
         Ok(plan)
     }
 

@@ -9,6 +9,7 @@ mod models;
 mod pull;
 mod refusals;
 mod rows;
+mod split_keys;
 mod stored;
 mod windows;
 mod world;

@@ -35,8 +35,9 @@ fn results(statement: &str, records: impl Iterator<Item = String>) -> Vec<String
 fn final_sessions_are_the_runs_of_sorted_times() {
     let statement = "SELECT dock, WINDOWSTART, WINDOWEND, COUNT(*) FROM rides
                      WINDOW SESSION (1 SECOND, GRACE PERIOD 3 SECONDS) GROUP BY dock EMIT FINAL";
-    for mut events in (0..10).map(events) {
-        let actual = results(statement, events.iter().map(|(key, time)| format!("rides/{} b {key},1 @{time}", time % 3)));
+    for (mut events, column) in (0..10).flat_map(|seed| ["dock", "bike"].map(|column| (events(seed), column))) {
+        let records = events.iter().map(|(key, time)| format!("rides/{} {key} {key},1 @{time}", time % 3));
+        let actual = results(&statement.replace("dock", column), records);
         events.sort_unstable();
         let runs = events.chunk_by(|a, b| a.0 == b.0 && b.1 - a.1 <= 1000);
         let mut expected: Vec<_> =
@@ -54,7 +55,7 @@ fn final_windows_count_each_record_of_a_key_from_any_partition() {
         let statement = format!(
             "CREATE TABLE o AS SELECT dock, COUNT(*) FROM rides WINDOW {window}, GRACE PERIOD 3 SECONDS) GROUP BY dock EMIT FINAL"
         );
-        for events in (0..10).map(events) {
+        for (events, column) in (0..10).flat_map(|seed| ["dock", "bike"].map(|column| (events(seed), column))) {
             let mut groups = BTreeMap::new();
             for &(key, time) in &events {
                 for start in (0..=time / advance).rev().map(|hop| hop * advance).take_while(|start| time < start + size) {
@@ -65,10 +66,8 @@ fn final_windows_count_each_record_of_a_key_from_any_partition() {
             let line = |((key, start), (count, newest))| format!("{key}[{start}..{}] {count} @{newest}", start + size);
             let mut expected: Vec<_> = groups.into_iter().map(line).collect();
             expected.sort();
-            assert_eq!(
-                results(&statement, events.iter().map(|(key, time)| format!("rides/{} b {key},1 @{time}", time % 3))),
-                expected
-            );
+            let records = events.iter().map(|(key, time)| format!("rides/{} {key} {key},1 @{time}", time % 3));
+            assert_eq!(results(&statement.replace("dock", column), records), expected);
         }
     }
 }

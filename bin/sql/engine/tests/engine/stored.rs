@@ -33,8 +33,8 @@ fn a_command_replays_without_brokers_or_registry() {
     let mut catalog = Catalog::default();
     catalog.apply(&command).unwrap();
     assert_eq!(catalog.source("B"), world.catalog.source("B"));
-    command.version = 2;
-    assert!(Catalog::default().apply(&command).unwrap_err().message.contains("version 2"));
+    command.version = 3;
+    assert!(Catalog::default().apply(&command).unwrap_err().message.contains("version 3"));
 }
 
 #[test]

@@ -108,11 +108,8 @@ fn a_record_without_a_value_does_not_hold_up_its_partition() {
 
 #[test]
 fn grouping_by_a_copy_of_the_key_unites_its_partitions() {
-    let statement = counting("TUMBLING (SIZE 1 SECOND)", "");
-    for (key, count) in [("bike", 1), ("AS_VALUE(bike)", 2)] {
-        World::with_partitions(2, &statement.replace("bike", key))
-            .check(&format!("rides/0 a x,1 @1 => a[0..1000] 1 @1\n rides/1 a x,1 @2 => a[0..1000] {count} @2"));
-    }
+    World::with_partitions(2, &counting("TUMBLING (SIZE 1 SECOND)", "").replace("bike", "AS_VALUE(bike)"))
+        .check("rides/0 a x,1 @1 => a[0..1000] 1 @1\n rides/1 a x,1 @2 => a[0..1000] 2 @2");
 }
 
 #[test]

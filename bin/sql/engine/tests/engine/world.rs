@@ -104,6 +104,19 @@ impl World {
         }
     }
 
+    /// Applies a statement as a build of version 1 has stored it.
+    pub fn run_version_1(&mut self, statement: &str) -> &mut Self {
+        let Planned::Change(mut change) = self.plan(statement).unwrap() else { panic!("{statement} changes nothing") };
+        change.command.version = 1;
+        self.apply(*change);
+        self
+    }
+
+    /// The version of the last command.
+    pub fn version(&self) -> u32 {
+        self.changes.last().unwrap().command.version
+    }
+
     pub fn plan(&mut self, statement: &str) -> Result<Planned, Error> {
         self.catalog.plan(&parse_statement(statement).unwrap(), &self.properties, &mut self.cluster)
     }
