@@ -1,6 +1,6 @@
 //! The three strategies for a record that a query can't decode, and the answers of a query that has failed.
 
-use super::{Api, eventually, refused, start};
+use super::{Api, Server, eventually, refused, start};
 use crate::broker::ottla;
 use serde_json::json;
 
@@ -48,6 +48,27 @@ fn a_pull_query_answers_with_the_failure_of_its_query_or_of_one_upstream() {
     api.await_rows("SELECT * FROM counts;", json!([["a", 2], ["b", 1]]));
     api.run(&format!("PAUSE {id};"));
     api.await_rows("SELECT k FROM sums;", json!([["a"]]));
+}
+
+#[test]
+fn a_failed_query_gives_no_old_rows_after_a_restart_or_a_resume() {
+    let (broker, server) = start("sql-failed-restart", &[]);
+    server
+        .api
+        .run("CREATE STREAM pay (k STRING KEY, m DECIMAL(4, 2)) WITH (KAFKA_TOPIC='pay', VALUE_FORMAT='JSON', PARTITIONS=1);");
+    let id = server.api.create("CREATE TABLE sums AS SELECT k, SUM(m) AS total FROM pay GROUP BY k;");
+    server.api.run("CREATE TABLE copy AS SELECT * FROM sums; INSERT INTO pay VALUES ('a', 60.00);");
+    server.api.await_rows("SELECT k FROM copy;", json!([["a"]]));
+    server.api.run("INSERT INTO pay VALUES ('a', 60.00);");
+    eventually("ERROR", || server.api.explain(&id)["state"].take());
+    server.stop();
+    let server = Server::start(&broker, "first", &[]);
+    for table in ["sums", "copy"] {
+        refused(&server.api.select(&format!("SELECT k FROM {table};")), 50300, &id);
+        server.api.run(&format!("PAUSE {id};"));
+        server.api.await_rows("SELECT k FROM copy;", json!([["a"]]));
+        server.api.run(&format!("RESUME {id};"));
+    }
 }
 
 #[test]

@@ -106,6 +106,7 @@ impl Processor {
         host.status.lag = self.inputs.lag().saturating_add(self.transaction.outputs.counters.records_in);
         if host.status.lag == 0 && self.inputs.is_at_end() {
             host.status.problem = None;
+            job.has_progressed |= !self.query.is_busy() && !self.is_committing && self.transaction.ending.is_none();
         }
         Ok(())
     }
@@ -253,6 +254,7 @@ impl Processor {
         host.warnings.incidents.append(std::mem::take(&mut self.transaction.outputs.incidents), INCIDENTS_BYTES_MAX);
         if own.records_in > 0 {
             job.records_max = job.records_max.saturating_mul(2);
+            job.has_progressed |= self.transaction.ending.is_none();
             host.status.problem = None;
         }
         (self.is_committing, self.commit_time) = (false, host.exchange.now() + job.settings.commit_interval);

@@ -160,6 +160,13 @@ impl<S: Store> Runner<S> {
         &self.status
     }
 
+    /// Whether it has committed a record, or has reached the ends of its inputs. Until then, it may be about to repeat the failure
+    /// of its predecessor.
+    #[doc(hidden)]
+    pub fn has_progressed(&self) -> bool {
+        matches!(&self.role, Role::Active { job, .. } if job.has_progressed)
+    }
+
     /// The lines for the log since the last call. They may contain text from records.
     pub fn take_warnings(&mut self) -> Vec<String> {
         self.warnings.take()

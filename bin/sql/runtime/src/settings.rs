@@ -71,6 +71,8 @@ pub(crate) struct Job {
     pub(crate) mutation: Mutation,
     /// The most input records of a transaction. It is 1 after a failure that one record may have caused, and each commit doubles it.
     pub(crate) records_max: u64,
+    /// It has committed a record, or has reached the ends of its inputs.
+    pub(crate) has_progressed: bool,
 }
 
 impl Job {
@@ -80,7 +82,7 @@ impl Job {
         let producer = Producer::new(ottla_client_core::Settings { transactional, ..Default::default() });
         let (producer, changelog) = (producer.with_buffer_bytes(UNSENT_BYTES_MAX), changelog::partition(&settings.name));
         let (replay, mutation) = Default::default();
-        Job { plan, settings, registry, changelog, producer, replay, mutation, records_max: u64::MAX }
+        Job { plan, settings, registry, changelog, producer, replay, mutation, records_max: u64::MAX, has_progressed: false }
     }
 
     pub(crate) fn sink_topic(&self) -> Option<Text> {

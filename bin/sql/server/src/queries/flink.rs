@@ -96,6 +96,7 @@ fn trouble(deployed: &Deployed, jobs: &[JobStatus]) -> Option<String> {
 fn note(service: &Service, deployed: &Deployed, trouble: Option<String>) {
     let report = service.queries.report_of(&deployed.deployment.name);
     let mut report = lock(&report);
+    report.is_confirmed = true;
     let Some(reason) = trouble else {
         report.error = None;
         return;

@@ -47,6 +47,8 @@ pub struct Report {
     pub error: Option<(String, i64)>,
     /// Why the query waits for the rights of its author, and since when. The text quotes no record.
     pub pause: Option<(String, i64)>,
+    /// Whether this server has seen it work since its last start. Errors are not stored, so before that it may have failed.
+    pub is_confirmed: bool,
 }
 
 impl Report {

@@ -60,6 +60,7 @@ impl Worker {
             mailbox: Mailbox::default(),
             stop: Flag::default(),
         });
+        lock(&job.report).is_confirmed = false;
         lock(&job.report).error = None;
         Ok(Worker { job: job.clone(), thread: threads::spawn("sql-query", move || job.run())? })
     }
@@ -140,7 +141,7 @@ impl Job {
                 delivery.end(&mut runner);
             }
             reporter.report_all(runner.take_incidents());
-            self.publish(runner.status(), earlier, &mut healthy_since);
+            self.publish(runner.status(), runner.has_progressed(), earlier, &mut healthy_since);
             if let Some(warning) = runner.take_warnings().first().filter(|_| Instant::now() >= next_warning) {
                 warn!(self.log, "{warning}");
                 next_warning = Instant::now() + WARN_EVERY;
@@ -150,7 +151,7 @@ impl Job {
         end.unwrap_or_else(|failure| End::Failed(failure.to_string()))
     }
 
-    fn publish(&self, status: &Status, mut counters: Counters, healthy_since: &mut Instant) {
+    fn publish(&self, status: &Status, has_progressed: bool, mut counters: Counters, healthy_since: &mut Instant) {
         let mut report = lock(&self.report);
         if let Some(problem) = status.problem.as_ref().filter(|_| report.status.problem.is_none()) {
             warn!(self.log, "the query waits"; "reason" => problem);
@@ -160,6 +161,7 @@ impl Job {
         } else if healthy_since.elapsed() >= PROBATION {
             report.error = None;
         }
+        report.is_confirmed = has_progressed;
         counters += status.counters;
         let measured = report.status.lag;
         report.status = Status { counters, ..status.clone() };

@@ -4,13 +4,42 @@ use crate::commands::{Deployment, Metastore};
 use crate::error::{ApiError, Code};
 use crate::queries::Deployed;
 use crate::statements::Session;
+use crate::threads::poll_until;
 use std::sync::Arc;
+use std::time::Duration;
+
+/// Like [`require_running`], but first waits until each of these queries has shown whether it works.
+pub fn await_running(
+    session: &Session,
+    metastore: &Metastore,
+    keeper: &Deployed,
+    table: &str,
+    wait: Duration,
+) -> Result<(), ApiError> {
+    let (sources, mut starting) = (sources(metastore, keeper), None);
+    poll_until(wait, || {
+        let is_confirmed = |part: &Deployed| session.service.queries.report(part).is_confirmed;
+        starting = sources.iter().find(|deployed| !parts(deployed).iter().all(is_confirmed));
+        require_all(session, &sources, table).map(|()| starting.is_none())
+    })?;
+    let Some(id) = starting.map(|deployed| &deployed.query.id) else { return Ok(()) };
+    Err(Code::Unavailable
+        .error(format!("The query {id} is still starting or restoring its state. Try again, or see EXPLAIN {id}.")))
+}
 
 /// Fails if a query on which the table of `keeper` depends has failed, or waits for its author's rights. The table's rows would be
 /// wrong without a sign.
 pub fn require_running(session: &Session, metastore: &Metastore, keeper: &Deployed, table: &str) -> Result<(), ApiError> {
-    for deployed in [keeper.clone()].into_iter().chain(metastore.upstream(keeper.inputs())) {
-        if let Some(failure) = failure(session, &deployed) {
+    require_all(session, &sources(metastore, keeper), table)
+}
+
+fn sources(metastore: &Metastore, keeper: &Deployed) -> Vec<Deployed> {
+    [keeper.clone()].into_iter().chain(metastore.upstream(keeper.inputs())).collect()
+}
+
+fn require_all(session: &Session, sources: &[Deployed], table: &str) -> Result<(), ApiError> {
+    for deployed in sources {
+        if let Some(failure) = failure(session, deployed) {
             let id = &deployed.query.id;
             let hint = format!("See EXPLAIN {id}. To read the table's last rows, PAUSE {id}.");
             return Err(Code::Unavailable.error(format!("The table {table} is not current. {failure}\nHint: {hint}")));
@@ -19,16 +48,20 @@ pub fn require_running(session: &Session, metastore: &Metastore, keeper: &Deploy
     Ok(())
 }
 
-/// A sentence with the query's id, its state and the cause. `None` if it runs, or if a user has paused it.
-fn failure(session: &Session, deployed: &Deployed) -> Option<String> {
-    let queries = &session.service.queries;
+/// The parts of a query that have a report each. None if a user has paused it.
+fn parts(deployed: &Deployed) -> Vec<Deployed> {
     // For a table on Flink, a runner of another name keeps the rows.
     let runner = deployed.runner().filter(|_| deployed.is_on_flink()).map(|name| Deployed {
         query: deployed.query.clone(),
         deployment: Arc::new(Deployment { name, ..(*deployed.deployment).clone() }),
     });
-    [deployed].into_iter().chain(&runner).filter(|_| !deployed.query.is_paused).find_map(|part| {
-        let report = queries.report(part);
+    [deployed.clone()].into_iter().chain(runner).filter(|_| !deployed.query.is_paused).collect()
+}
+
+/// A sentence with the query's id, its state and the cause. `None` if it runs, or if a user has paused it.
+fn failure(session: &Session, deployed: &Deployed) -> Option<String> {
+    parts(deployed).iter().find_map(|part| {
+        let report = session.service.queries.report(part);
         let cause = session.readable_error(deployed, &report.pause.as_ref().or(report.error.as_ref())?.0);
         Some(format!("The query {} is in the state {}: {cause}", deployed.query.id, report.state(deployed)))
     })

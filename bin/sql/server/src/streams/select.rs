@@ -79,7 +79,7 @@ pub fn pull(session: &Session, metastore: &Metastore, mut pull: Pull, outlet: &m
     let store = metastore.store_name(&keeper.runner().ok_or_else(unkept)?);
     let table = pull.table.clone();
     let check = || freshness::require_running(session, metastore, &keeper, &table.name);
-    check()?;
+    freshness::await_running(session, metastore, &keeper, &table.name, RESTORE_WAIT)?;
     let (columns, key_columns) = (pull.columns.clone(), pull.key_columns.clone());
     let rows = Rows { outlet, query_id: None, columns: &columns, key_columns: &key_columns, warning: None };
     let mut watched = Watched::new(session, rows, &format!("pull_{}", seed()), vec![table.topic.clone()], Some(keeper.clone()));
