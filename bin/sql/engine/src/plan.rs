@@ -40,6 +40,8 @@ pub struct Plan {
 pub(crate) struct Rules {
     /// The rows of a key share their windows, even if they stay in several tasks.
     pub unites_partitions: bool,
+    /// The keys and arguments of an aggregate over a table have the results of version 1, so an old row leaves the group that it is in.
+    pub keeps_old_results: bool,
 }
 
 /// A deliberate bug that the simulation must find. Without the feature `mutants`, no program can switch it on.
@@ -348,6 +350,18 @@ impl Operator {
 
     pub(crate) fn predicate(&self) -> Option<&Expr> {
         if let Self::Filter { predicate } = self { Some(predicate) } else { None }
+    }
+
+    /// All its expressions, also the arguments of its calls.
+    pub(crate) fn expressions(&self) -> Vec<&Expr> {
+        match self {
+            Self::Source { .. } => Vec::new(),
+            Self::Filter { predicate } => vec![predicate],
+            Self::Rekey { key: list, .. } | Self::Project { expressions: list } => list.iter().collect(),
+            Self::FlatMap { calls } => calls.iter().flat_map(|call| &call.arguments).collect(),
+            Self::Aggregate(it) => it.group_by.iter().chain(it.calls.iter().flat_map(|call| &call.arguments)).collect(),
+            Self::Join(join) => vec![&join.left_key, &join.right_key],
+        }
     }
 
     /// The origins of a source's columns; empty for other operators.

@@ -30,6 +30,7 @@ impl Planner<'_, '_> {
             return if create.if_not_exists { Ok(Planned::Nothing(error.message)) } else { Err(error) };
         }
         let with = With::new(&create.properties, &[CREATE_PROPERTIES, &["WINDOW_TYPE", "WINDOW_SIZE"]].concat(), name.position)?;
+        self.note_timestamp_format(&with);
         let mut source = self.declared_source(create, &with)?;
         let topic = self.topic(&mut source, &with, None)?;
         if let Some(existing) = &existing {

@@ -26,6 +26,7 @@ impl Planner<'_, '_> {
             return if create.if_not_exists { Ok(Planned::Nothing(error.message)) } else { Err(error) };
         }
         let with = With::new(&create.properties, CREATE_PROPERTIES, name.position)?;
+        self.note_timestamp_format(&with);
         let mut plan = self.select(&create.query, Purpose::Create)?;
         if let Some(running) = self.catalog.creator(name) {
             plan.rules = running.plan.rules;

@@ -119,3 +119,38 @@ fn rounding_keeps_the_type_of_a_decimal() {
     )
     .check("fares a 1.26 @1 => a 1.30,2.00,1 @1");
 }
+
+#[test]
+fn a_stored_aggregate_over_a_table_takes_a_row_out_of_the_group_that_version_1_chose() {
+    let day = "CAST(PARSE_DATE(home, 'MM/dd/yy') AS STRING)";
+    let statement =
+        format!("CREATE TABLE o AS SELECT {day} AS d, COUNT(*), COUNT(PARSE_DATE(home, 'MM/dd')) FROM bikes GROUP BY {day}");
+    let (mut old, mut new) = (World::new(""), World::new(&statement));
+    assert_eq!(new.version(), 2);
+    old.run_version_1(&statement);
+    for (world, year, parsed) in [(&mut old, 2099, 0), (&mut new, 1999, 1)] {
+        world.check(&format!("bikes a 12/31/99,1 @1 => {year}-12-31 1,{parsed} @1"));
+        world.run(&statement.replace("CREATE", "CREATE OR REPLACE"));
+        world.check(&format!("bikes a - @2 => {year}-12-31 0,0 @2"));
+    }
+}
+
+#[test]
+fn only_a_command_that_version_1_would_refuse_or_get_wrong_has_version_2() {
+    let timed = "CREATE STREAM o (t STRING) WITH (KAFKA_TOPIC='rides', TIMESTAMP='t', TIMESTAMP_FORMAT='#')";
+    let copy = "CREATE STREAM o WITH (TIMESTAMP='dock', TIMESTAMP_FORMAT='#') AS SELECT * FROM rides";
+    let filter = "CREATE STREAM o AS SELECT * FROM rides WHERE PARSE_TIMESTAMP(dock, '#') IS NULL";
+    let log = "CREATE SOURCE STREAM log (n INT) WITH (KAFKA_TOPIC='log', FORMAT='JSON');";
+    let mut cases = vec![("CREATE STREAM o AS SELECT * FROM log".to_owned(), 2)];
+    for (pattern, version) in [("yyyy-MM-dd z", 1), ("ppH", 2), ("[g]", 2), ("v", 2), ("QQQQQ", 2)] {
+        cases.extend([timed, copy, filter].map(|statement| (statement.replace('#', pattern), version)));
+    }
+    cases.push((filter.replace("PARSE_TIMESTAMP", "PARSE_DATE").replace('#', "ddd"), 2));
+    for (statement, version) in cases {
+        let mut world = World::new("");
+        world.catalog = Catalog::with_built_in(log).unwrap();
+        world.changes.iter().for_each(|change| drop(world.catalog.apply(&change.command).unwrap()));
+        world.run(&statement);
+        assert_eq!(world.version(), version, "{statement}");
+    }
+}

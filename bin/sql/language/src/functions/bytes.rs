@@ -1,7 +1,7 @@
 //! The functions between bytes and other types.
 
 use base64::engine::{GeneralPurpose, general_purpose::NO_PAD};
-use base64::prelude::{BASE64_STANDARD, Engine};
+use base64::prelude::{BASE64_STANDARD, BASE64_STANDARD_NO_PAD, Engine};
 use md5::{Digest, Md5};
 use rand_chacha::rand_core::RngCore;
 
@@ -21,7 +21,7 @@ pub(super) const FUNCTIONS: &[Function] = &[
         |call| Ok(f64::from_be_bytes(ordered(call)?).into()),
     ),
     strict("ENCODE", "text STRING, from STRING, to STRING -> STRING", "Converts between the encodings of TO_BYTES.", |call| {
-        Ok(encode(&decode(call.text(0), call.text(1))?, call.text(2))?.into())
+        Ok(encode(&decode(call)?, call.text(2))?.into())
     }),
     strict("FROM_BYTES", "bytes BYTES, encoding STRING -> STRING", "Writes bytes in an encoding of TO_BYTES.", |call| {
         let text = encode(call.bytes(0), call.text(1))?;
@@ -35,7 +35,7 @@ pub(super) const FUNCTIONS: &[Function] = &[
     ),
     strict("MD5", "text STRING -> STRING", "The MD5 hash, in hex.", |call| Ok(hex(&Md5::digest(call.bytes(0))).into())),
     strict("TO_BYTES", "text STRING, encoding STRING -> BYTES", "Reads a text as 'hex', 'utf8', 'ascii' or 'base64'.", |call| {
-        Ok(decode(call.text(0), call.text(1))?.into())
+        Ok(decode(call)?.into())
     }),
     strict("UUID", "bytes BYTES? -> STRING", "A random UUID of version 4, or the UUID of 16 bytes.", uuid),
 ];
@@ -75,11 +75,13 @@ fn encode(bytes: &[u8], encoding: &str) -> Result<String, Failure> {
     })
 }
 
-fn decode(text: &str, encoding: &str) -> Result<Vec<u8>, Failure> {
+fn decode(call: &Call) -> Result<Vec<u8>, Failure> {
+    let (text, encoding) = (call.text(0), call.text(1));
     let bytes = match encoding.to_lowercase().as_str() {
         "hex" => from_hex(text),
         "utf8" => Some(text.into()),
         "ascii" => Some(text.chars().map(|letter| if letter.is_ascii() { letter as u8 } else { b'?' }).collect()),
+        "base64" if call.is_version_1 => BASE64_STANDARD_NO_PAD.decode(text.replace(['\r', '\n'], "").trim_end_matches('=')).ok(),
         "base64" => from_base64(text),
         _ => return Err(Failure::is_not(encoding, ENCODINGS)),
     };

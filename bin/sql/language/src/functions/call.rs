@@ -10,7 +10,7 @@ use std::sync::Arc;
 use ottla_regex::Finder;
 
 use super::resolve::Resolved;
-use super::{Body, Function, Outcome, regex};
+use super::{Body, Function, Outcome, regex, version_1};
 use crate::limits::PATTERN_BYTES_MAX;
 use crate::time::{DatePattern, DayPattern, Zone};
 use crate::value::{check_bytes, collect_bounded};
@@ -21,6 +21,9 @@ use crate::{Context, Error, Expr, ExprKind, Failure, SqlType, Value};
 pub struct Callable {
     function: &'static Function,
     compiled: Arc<[Option<Compiled>]>,
+    pub(super) is_version_1: bool,
+    /// Version 1 refused its date pattern.
+    pub(super) has_new_pattern: bool,
 }
 
 enum Compiled {
@@ -45,7 +48,11 @@ impl Callable {
                 _ => None,
             })
         });
-        Ok(Self { function: call.function, compiled: compiled.collect::<Result<_, Error>>()? })
+        let compiled = compiled.collect::<Result<_, Error>>()?;
+        let patterns = call.parameters.iter().zip(&call.arguments).filter(|(parameter, _)| parameter.name == "pattern");
+        let mut literals = patterns.filter_map(|(_, argument)| argument.as_literal()?.as_str());
+        let has_new_pattern = literals.any(|text| DatePattern::of_version_1(text).is_err());
+        Ok(Self { function: call.function, compiled, is_version_1: false, has_new_pattern })
     }
 
     /// The name, in upper case.
@@ -78,7 +85,9 @@ impl Callable {
         if context.parameters.is_empty() {
             context.steps = 0;
         }
-        let result = code(&mut Call { values, arguments, result_type, row, compiled: &self.compiled, context })?;
+        let is_version_1 = self.is_version_1;
+        let code = if is_version_1 { version_1::code(self.name()).unwrap_or(code) } else { code };
+        let result = code(&mut Call { values, arguments, result_type, row, compiled: &self.compiled, context, is_version_1 })?;
         check_bytes(result.size_bytes()).map(|()| result)
     }
 }
@@ -128,6 +137,8 @@ pub(super) struct Call<'a> {
     pub arguments: &'a [Expr],
     pub result_type: &'a SqlType,
     pub context: &'a mut Context,
+    /// See [`version_1`].
+    pub is_version_1: bool,
     row: &'a [Value],
     compiled: &'a [Option<Compiled>],
 }
@@ -187,6 +198,7 @@ impl<'a> Call<'a> {
 
     pub fn pattern(&self, index: usize) -> Result<Cow<'a, DatePattern>, Failure> {
         match self.compiled.get(index) {
+            _ if self.is_version_1 => DatePattern::of_version_1(self.text(index)).map(Cow::Owned),
             Some(Some(Compiled::Pattern(pattern))) => Ok(Cow::Borrowed(pattern)),
             _ => DatePattern::new(self.text(index)).map(Cow::Owned),
         }
@@ -202,6 +214,7 @@ impl<'a> Call<'a> {
     pub fn zone(&self, index: usize) -> Result<Zone, Failure> {
         match self.compiled.get(index) {
             None => Ok(Zone::UTC),
+            Some(_) if self.is_version_1 => Zone::of_version_1(self.text(index)),
             Some(Some(Compiled::Zone(zone))) => Ok(zone.clone()),
             Some(_) => Zone::new(self.text(index)),
         }

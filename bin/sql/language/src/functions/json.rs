@@ -102,7 +102,7 @@ fn extract(call: &mut Call) -> Outcome {
 }
 
 /// The steps `.name`, `[0]`, `["name"]` and `['name']`.
-fn path(text: &str) -> Option<Vec<&str>> {
+pub(super) fn path(text: &str) -> Option<Vec<&str>> {
     let (mut rest, mut steps) = (text.strip_prefix('$')?, Vec::new());
     while !rest.is_empty() && steps.len() < DEPTH_MAX {
         let mut brackets = [("[\"", "\"]"), ("['", "']"), ("[", "]")].into_iter();
@@ -151,7 +151,7 @@ fn string(text: String) -> String {
     json
 }
 
-fn array(elements: impl Iterator<Item = String>) -> String {
+pub(super) fn array(elements: impl Iterator<Item = String>) -> String {
     format!("[{}]", Vec::from_iter(elements).join(","))
 }
 

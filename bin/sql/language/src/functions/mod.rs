@@ -18,6 +18,7 @@ mod signature;
 mod strings;
 mod table;
 mod urls;
+mod version_1;
 
 use std::fmt;
 

@@ -47,7 +47,7 @@ impl<'a> Url<'a> {
             .filter(|(scheme, _)| !scheme.contains('/'))
             .map_or((None, rest), |(scheme, rest)| (Some(scheme), rest));
         let is_forbidden = |letter: char| letter.is_whitespace() || letter.is_control() || "\"<>\\^`{|}".contains(letter);
-        let is_in_scheme = |letter: char| letter.is_ascii_alphanumeric() || "+-.".contains(letter);
+        let is_in_scheme = |letter: char| letter.is_ascii_alphanumeric() || "+-.".contains(letter) || call.is_version_1;
         let is_scheme = |scheme: &str| scheme.starts_with(char::is_alphabetic) && scheme.chars().all(is_in_scheme);
         if text.contains(is_forbidden) || !scheme.is_none_or(is_scheme) {
             return Err(Failure::is_not(text, "a URL"));

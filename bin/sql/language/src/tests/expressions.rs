@@ -120,3 +120,13 @@ fn results_hold_at_the_edges_of_ranges() {
         FORMAT_TIMESTAMP('2030-03-31T01:00', 'HH:mm', 'Europe/Berlin') ⇒ 03:00";
     check_all(cases, run);
 }
+
+#[test]
+fn the_results_of_version_1_stay() {
+    super::check_all(include_str!("version_1.txt"), |text| {
+        let mut bound = crate::bind(&crate::parse_expression(text).unwrap(), &mut crate::Columns(&[])).unwrap();
+        assert!(bound.differs_in_version_1(), "{text}");
+        bound.use_version_1();
+        bound.evaluate(&[], &mut super::context()).unwrap_or_default().to_text(&bound.sql_type)
+    });
+}

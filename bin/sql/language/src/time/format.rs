@@ -6,7 +6,7 @@ use jiff::civil::Date;
 
 use super::pattern::{Item, is_of_time};
 use super::zone::offset_text;
-use super::{DAY_MS, DatePattern, EPOCH_JULIAN_DAY, Zone, calendar, month_start};
+use super::{DAY_MS, DatePattern, EPOCH_JULIAN_DAY, Zone, calendar, month_start, version_1};
 use crate::{Failure, Value};
 
 /// The parts that a value has.
@@ -32,16 +32,22 @@ impl DatePattern {
                 }
             }
         };
-        moment.write(&self.items).ok_or_else(|| Failure::is_not(self.as_str(), &format!("a pattern for the value {value}")))
+        moment
+            .write(&self.items, self.is_version_1)
+            .ok_or_else(|| Failure::is_not(self.as_str(), &format!("a pattern for the value {value}")))
     }
 }
 
 impl Moment<'_> {
-    fn write(&self, items: &[Item]) -> Option<String> {
+    fn write(&self, items: &[Item], is_version_1: bool) -> Option<String> {
         let mut text = String::with_capacity(32);
         for item in items {
             match item {
                 Item::Literal(letter) => text.push(*letter),
+                Item::Number(letter, count) if is_version_1 => write!(text, "{:0count$}", self.number(*letter, *count)?).ok()?,
+                Item::Zone(letter, count) if is_version_1 => {
+                    text += &self.instant.map(|(utc_ms, zone)| version_1::zone_text(*letter, *count, utc_ms, zone))?;
+                }
                 Item::Number(letter, count) => {
                     let number = self.number(*letter, *count)?;
                     let is_long_year = matches!(letter, 'y' | 'u' | 'Y') && *count >= 4 && number >= 10i64.pow(*count as u32);
@@ -49,12 +55,14 @@ impl Moment<'_> {
                     write!(text, "{:0count$}", number.abs()).ok()?;
                 }
                 Item::Padded(width, item) => {
-                    let field = self.write(std::slice::from_ref(&**item)).filter(|field| field.chars().count() <= *width)?;
+                    let field = self
+                        .write(std::slice::from_ref(&**item), is_version_1)
+                        .filter(|field| field.chars().count() <= *width)?;
                     write!(text, "{field:>width$}").ok()?;
                 }
                 Item::Name(letter, names) => text += names.get(self.number(*letter, 1)? as usize - 1)?,
                 Item::Zone(letter, count) => text += &self.zone(*letter, *count)?,
-                Item::Optional(items) => text.extend(self.write(items)),
+                Item::Optional(items) => text.extend(self.write(items, is_version_1)),
             }
         }
         Some(text)

@@ -4,6 +4,7 @@ mod day_pattern;
 mod format;
 mod parse;
 mod pattern;
+mod version_1;
 mod zone;
 mod zone_names;
 

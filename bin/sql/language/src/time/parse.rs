@@ -6,7 +6,7 @@ use jiff::civil::Date;
 
 use super::format::date_field;
 use super::pattern::{Item, is_of_time};
-use super::{CYCLE_DAYS, DAY_MS, DatePattern, EPOCH_JULIAN_DAY, Zone, days_of, time_of};
+use super::{CYCLE_DAYS, DAY_MS, DatePattern, EPOCH_JULIAN_DAY, Zone, days_of, time_of, version_1};
 use crate::Failure;
 use crate::error::excerpt;
 
@@ -20,6 +20,7 @@ struct Reader<'a> {
     zone: Option<Zone>,
     /// It wins over the zone.
     offset: Option<Zone>,
+    is_version_1: bool,
 }
 
 impl DatePattern {
@@ -32,14 +33,15 @@ impl DatePattern {
         self.read(text, |found| {
             let zone = found.offset.as_ref().or(found.zone.as_ref()).unwrap_or(zone);
             // Without a date, 24:00 has no next day.
-            let ms = found.time_ms().map(|ms| if found.get('y').is_some() { ms } else { ms % DAY_MS })?;
+            let ms = found.time_ms().map(|ms| if found.get('y').is_some() || self.is_version_1 { ms } else { ms % DAY_MS })?;
             Some(zone.to_utc(i64::from(found.days()?) * DAY_MS + ms))
         })
     }
 
     /// The day and the time of the day, as they are written. 24:00 is the start of the next day.
     pub(crate) fn parse_local(&self, text: &str) -> Result<(i32, i64), Failure> {
-        self.read(text, |found| found.days().zip(found.time_ms()).map(|(days, ms)| (days + i32::from(ms == DAY_MS), ms % DAY_MS)))
+        let carry = |(days, ms)| if ms == DAY_MS && !self.is_version_1 { (days + 1, 0) } else { (days, ms) };
+        self.read(text, |found| found.days().zip(found.time_ms()).map(carry))
     }
 
     pub(crate) fn parse_time(&self, text: &str) -> Result<i32, Failure> {
@@ -47,7 +49,8 @@ impl DatePattern {
     }
 
     fn read<T>(&self, text: &str, resolve: impl Fn(&Reader) -> Option<T>) -> Result<T, Failure> {
-        let mut reader = Reader { rest: text, fields: Vec::with_capacity(8), zone: None, offset: None };
+        let mut reader =
+            Reader { rest: text, fields: Vec::with_capacity(8), zone: None, offset: None, is_version_1: self.is_version_1 };
         let value = reader.items(&self.items).filter(|()| reader.rest.is_empty()).and_then(|()| resolve(&reader));
         value.ok_or_else(|| Failure::is_not(text, &format!("valid for the pattern '{}'", excerpt(self.as_str()))))
     }
@@ -77,6 +80,10 @@ impl<'a> Reader<'a> {
                 Item::Name(letter, names) => {
                     let number = self.name(*letter, names)?;
                     self.set(*letter, number)?;
+                }
+                Item::Zone(letter, _) if self.is_version_1 => {
+                    let (zone, rest) = version_1::read_zone(*letter, self.rest)?;
+                    (self.zone, self.rest) = (Some(zone), rest);
                 }
                 Item::Zone(letter, _) => {
                     let (zone, rest) =
@@ -116,6 +123,7 @@ impl<'a> Reader<'a> {
     fn number(&mut self, item: &Item, following: &[Item]) -> Option<i64> {
         let (fewest, most) = widths(item)?;
         match item {
+            _ if self.is_version_1 => self.digits(fewest, most, following),
             Item::Number('u' | 'Y' | 'g', 1 | 3..) if self.eat("-").is_some() => {
                 self.digits(fewest, 18, following).map(|size| -size)
             }
@@ -133,8 +141,11 @@ impl<'a> Reader<'a> {
 
     /// The number of a name. ksqlDB's root locale has three letters for a long name too, and other names for the eras.
     fn name(&mut self, letter: char, names: &[&str]) -> Option<i64> {
-        let eras = if letter == 'G' { &["BCE", "CE"][..] } else { &[] };
+        let eras = if letter == 'G' && !self.is_version_1 { &["BCE", "CE"][..] } else { &[] };
         let index = [eras, names].iter().find_map(|names| names.iter().position(|name| self.eat(name).is_some()));
+        if self.is_version_1 {
+            return Some(index? as i64 + 1);
+        }
         let short = || names.iter().position(|name| name.get(..3).is_some_and(|short| self.eat(short).is_some()));
         Some(index.or_else(short)? as i64 + 1)
     }
@@ -158,7 +169,7 @@ impl<'a> Reader<'a> {
 
     fn days(&self) -> Option<i32> {
         let year = self.get('y').map_or(1970, |year| if self.get('G') == Some(1) { 1 - year } else { year });
-        let year = Some(year).filter(|year| year.abs() <= YEAR_MAX)?;
+        let year = Some(year).filter(|year| year.abs() <= if self.is_version_1 { 9999 } else { YEAR_MAX })?;
         let days = match self.get('g') {
             Some(day) => day - EPOCH_JULIAN_DAY,
             None => i64::from(self.days_in(year.rem_euclid(400))?) + year.div_euclid(400) * CYCLE_DAYS,

@@ -15,6 +15,7 @@ pub(super) const WEEKDAYS: &str = "Sunday,Monday,Tuesday,Wednesday,Thursday,Frid
 pub struct DatePattern {
     text: String,
     pub(super) items: Vec<Item>,
+    pub(super) is_version_1: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,7 +41,7 @@ impl DatePattern {
             items(&mut text.chars().peekable(), 0)
         };
         let items = items.map_err(|mistake| Failure::new(format!("The date pattern '{}' has {mistake}.", excerpt(text))))?;
-        Ok(Self { text: text.to_owned(), items })
+        Ok(Self { text: text.to_owned(), items, is_version_1: false })
     }
 
     /// The pattern as the user wrote it.

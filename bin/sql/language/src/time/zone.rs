@@ -10,11 +10,11 @@ const PREFIXES: [&str; 4] = ["UTC", "GMT", "UT", ""];
 
 #[derive(Clone, Debug)]
 pub(crate) struct Zone {
-    rules: TimeZone,
+    pub(super) rules: TimeZone,
     /// For a fixed offset, the letters before it.
-    prefix: Option<&'static str>,
+    pub(super) prefix: Option<&'static str>,
     /// Whether a reading that the clocks repeat means the second time.
-    prefers_later: bool,
+    pub(super) prefers_later: bool,
 }
 
 impl Zone {
@@ -55,7 +55,7 @@ impl Zone {
         })
     }
 
-    fn fixed(offset: &str) -> Option<Self> {
+    pub(super) fn fixed(offset: &str) -> Option<Self> {
         if offset.eq_ignore_ascii_case("Z") {
             return Some(Self::UTC);
         }
@@ -117,6 +117,6 @@ pub(super) fn offset_text(seconds: i32) -> String {
     if size % 60 == 0 { text } else { format!("{text}:{:02}", size % 60) }
 }
 
-fn instant(ms: i64) -> Timestamp {
+pub(super) fn instant(ms: i64) -> Timestamp {
     Timestamp::from_second(ms.div_euclid(1000)).unwrap_or(if ms < 0 { Timestamp::MIN } else { Timestamp::MAX })
 }
