@@ -113,6 +113,10 @@ fn an_entry_reaches_only_those_who_may_read_its_topic() {
     assert_eq!(live.next(), Some(json!(["open"])));
     bob.await_rows("SELECT * FROM errors;", json!([["open"]]));
     assert_eq!(bob.explain(&copy)["state"], "RUNNING");
+    // After the takeover and two streams. Brokers that answer for a user need no basis, which would outlast their upgrade.
+    let commands = broker.tool(&["consume", super::COMMAND_TOPIC, "--from-beginning", "--max-messages", "4"]).stdout;
+    let commands = String::from_utf8_lossy(&commands);
+    assert!(commands.contains(r#""version":2,"statement":"CREATE STREAM errors"#) && !commands.contains("basis"), "{commands}");
     let printed = bob.rows(&format!("PRINT '{LOG_TOPIC}' FROM BEGINNING LIMIT 1;")).to_string();
     assert!(printed.contains("OPEN") && !printed.contains("secret"), "{printed}");
     let table =

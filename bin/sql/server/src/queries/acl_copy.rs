@@ -95,20 +95,20 @@ impl Fallback {
         let judge = |claim: &Claim| {
             lock(&self.logins).entry(claim.author.clone()).or_default();
             let basis = claim.basis.or_else(|| self.basis_seen(service, copy.as_ref(), claim));
-            match copy.as_ref().zip(basis).map(|(copy, basis)| (copy.verdict(claim, basis), basis.grant)) {
-                Some((Verdict::Allowed, Grant::Acls | Grant::NoAcl | Grant::Login)) => Verdict::Allowed,
-                Some((verdict, Grant::Acls | Grant::NoAcl | Grant::Other)) => self.by_login(claim).unwrap_or(verdict),
-                // The author may be a super user, so the copy alone denies nothing.
-                Some((_, Grant::Login)) => {
-                    self.by_login(claim).unwrap_or_else(|| claim.unknown("it waits for that user to log in."))
-                }
-                None if basis.is_none() => self.by_login(claim).unwrap_or(Verdict::Allowed),
-                None => {
-                    self.by_login(claim).unwrap_or_else(|| claim.unknown(format!("it waits for that user to log in. {REMEDY}")))
-                }
-            }
+            self.decide(copy.as_ref(), claim, basis)
         };
         Ok(claims.iter().map(judge).collect())
+    }
+
+    fn decide(&self, copy: Option<&AclCopy>, claim: &Claim, basis: Option<Basis>) -> Verdict {
+        match copy.zip(basis).map(|(copy, basis)| (copy.verdict(claim, basis), basis.grant)) {
+            Some((Verdict::Allowed, Grant::Acls | Grant::NoAcl | Grant::Login)) => Verdict::Allowed,
+            Some((verdict, Grant::Acls | Grant::NoAcl | Grant::Other)) => self.by_login(claim).unwrap_or(verdict),
+            // The author may be a super user, so the copy alone denies nothing.
+            Some((_, Grant::Login)) => self.by_login(claim).unwrap_or_else(|| claim.unknown("it waits for that user to log in.")),
+            None if basis.is_none() => self.by_login(claim).unwrap_or(Verdict::Allowed),
+            None => self.by_login(claim).unwrap_or_else(|| claim.unknown(format!("it waits for that user to log in. {REMEDY}"))),
+        }
     }
 
     /// Without a stored basis, an author whom no ACL allows may be a super user. So the query runs.
@@ -223,6 +223,21 @@ mod tests {
         ] {
             let basis = copy(first, &["ann"]).basis(&claim);
             assert_eq!((basis.grant, copy(later, users).verdict(&claim, basis)), (grant, expected));
+        }
+    }
+
+    #[test]
+    fn the_basis_of_a_query_opens_no_other_topic_and_a_copy_alone_denies_no_super_user() {
+        let decide = |copy: &AclCopy, claim: &Claim| Fallback::default().decide(Some(copy), claim, claim.basis);
+        let [foreign, own] = ["bob", "ann"].map(|user| copy(&[(Permission::Allow, user, "*")], &["ann"]));
+        for grant in [Grant::Acls, Grant::NoAcl, Grant::Other] {
+            let basis = Some(Basis { grant, is_scram: true });
+            let claim =
+                Claim { author: "ann".into(), basis, rights: vec![(Operation::Write, "out".into())] }.to_read("pay".into());
+            assert_eq!(decide(&own, &claim), Verdict::Allowed);
+            for copy in [&foreign, &copy(&[], &["ann"])] {
+                assert_eq!(decide(copy, &claim), claim.unknown("it waits for that user to log in."), "{grant:?}");
+            }
         }
     }
 }

@@ -73,12 +73,15 @@ const DENIAL_MS: i64 = 4_000;
 pub(super) fn stop_denied(service: &Service) {
     for deployed in service.metastore().queries().filter(|deployed| deployed.is_on_flink() && !is_stopped(service, deployed)) {
         let verdict = Rights::claim(service, &deployed).and_then(|claim| service.queries.rights.verdict(&claim));
-        let is_denied = matches!(verdict, Some((Verdict::Denied(_), since_ms)) if now_ms() - since_ms >= DENIAL_MS);
-        if is_denied && service.metastore().submitted.contains(&deployed.deployment.name) {
+        if is_denied_for_good(verdict.as_ref(), now_ms()) && service.metastore().submitted.contains(&deployed.deployment.name) {
             let stopped = gateway(service).and_then(|gateway| Ok(gateway.stop(&deployed.deployment.name)?));
             note(service, &deployed, Some(stopped.map_or_else(|error| error.message, |()| format!("{STOPPED} {REMEDY}"))));
         }
     }
+}
+
+fn is_denied_for_good(verdict: Option<&(Verdict, i64)>, now_ms: i64) -> bool {
+    matches!(verdict, Some((Verdict::Denied(_), since_ms)) if now_ms - since_ms >= DENIAL_MS)
 }
 
 fn is_stopped(service: &Service, deployed: &Deployed) -> bool {
@@ -105,4 +108,16 @@ fn note(service: &Service, deployed: &Deployed, trouble: Option<String>) {
         warn!(service.log, "a query on Flink does not run"; "query" => &deployed.query.id, "reason" => &reason);
     }
     report.fail(&reason);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_denial_that_lasts_ends_a_job() {
+        let ends = |verdict, now_ms| is_denied_for_good(Some(&(verdict, 1000)), now_ms);
+        assert_eq!([1000, 4999, 5000].map(|now_ms| ends(Verdict::Denied(String::new()), now_ms)), [false, false, true]);
+        assert!(!ends(Verdict::Unknown(String::new()), 60_000) && !ends(Verdict::Allowed, 60_000));
+    }
 }

@@ -71,6 +71,11 @@ impl Claim {
         Some(Claim { author: deployment.author.clone()?, basis: deployment.basis, rights })
     }
 
+    /// The query's basis explains only its own topics. For others, only an ACL or the author's login counts.
+    pub(super) fn to_read(&self, topic: String) -> Claim {
+        Claim { author: self.author.clone(), basis: Some(Basis::LOGIN), rights: vec![(Operation::Read, topic)] }
+    }
+
     pub(super) fn verdict(&self, is_unknown: bool, lacks: Option<&Right>) -> Verdict {
         let author = &self.author;
         match lacks {
@@ -142,9 +147,7 @@ impl Rights {
     pub fn readable(&self, service: &Service, deployed: &Deployed, topics: &[&str]) -> Result<BTreeSet<String>, String> {
         let all = topics.iter().map(ToString::to_string);
         let Some(claim) = Rights::claim(service, deployed).filter(|_| !topics.is_empty()) else { return Ok(all.collect()) };
-        // The query's basis explains only its own topics. For others, only an ACL or the author's login counts.
-        let of = |topic| Claim { rights: vec![(Operation::Read, topic)], basis: Some(Basis::LOGIN), ..claim.clone() };
-        let claims = Vec::from_iter(all.clone().map(of));
+        let claims = Vec::from_iter(all.clone().map(|topic| claim.to_read(topic)));
         let verdicts = service.own.ask(|client| self.judge(service, client, &claims)).map_err(|failure| failure.to_string())?;
         let readable = all.zip(verdicts).filter_map(|(topic, verdict)| match verdict {
             Verdict::Allowed => Some(Ok(topic)),
