@@ -136,3 +136,21 @@ fn a_row_without_a_key_fits_a_sink_with_fewer_partitions() {
     let mut world = World::with_partitions(4, "CREATE STREAM o WITH (PARTITIONS=2) AS SELECT * FROM rides");
     assert_eq!(world.send_all(["rides/2 - x,1 @1", "rides/3 - x,1 @1"]).unwrap().partitions, [0, 1]);
 }
+
+#[test]
+fn a_timestamp_column_may_name_its_zone() {
+    World::new(
+        "CREATE STREAM s (k STRING KEY, t STRING) WITH (KAFKA_TOPIC='fares', TIMESTAMP='t', TIMESTAMP_FORMAT='yyyy-MM-dd/HH:mm/z');
+         SELECT FROM_UNIXTIME(ROWTIME) FROM s EMIT CHANGES",
+    )
+    .check("fares a 2026-01-15/12:00/SGT @1 => 2026-01-15T04:00:00.000");
+}
+
+#[test]
+fn an_inserted_struct_has_no_further_field_unless_a_cast_drops_it() {
+    let mut world = World::new("CREATE STREAM s (p STRUCT<x INT>) WITH (KAFKA_TOPIC='fares', VALUE_FORMAT='JSON')");
+    let error = world.plan("INSERT INTO s VALUES (STRUCT(x := 1, y := 2))").unwrap_err();
+    assert!(error.message.contains('Y'), "{error}");
+    let planned = world.plan("INSERT INTO s VALUES (CAST(STRUCT(x := 1, y := 2) AS STRUCT<x INT>))");
+    assert!(matches!(planned, Ok(Planned::Insert(_))), "{planned:?}");
+}
