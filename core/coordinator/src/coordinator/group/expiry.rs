@@ -15,6 +15,7 @@
 use super::Turn;
 use super::classic::ClassicGroups;
 use super::groups::{Group, Groups, Members, Timer};
+use super::known_topics;
 use super::offsets::remove;
 use super::record::OffsetCommitValue;
 use super::unknown_topics::UnknownTopics;
@@ -36,6 +37,17 @@ pub struct Progress {
 pub fn begin(turn: &mut Turn<'_>) {
     let interval = u64::try_from(turn.context.number("offsets.retention.check.interval.ms")).unwrap_or(0);
     turn.timers.set(Timer::Expiry, turn.context.now.monotonic.plus_ms(interval.max(1)));
+}
+
+/// Sets the timer for a new coordinator's first search. That comes at once if it must store the names of a share group's topics.
+pub fn begin_first(groups: &Groups, turn: &mut Turn<'_>) {
+    let cluster = turn.context.cluster;
+    let lacks_names = |group: &Group| matches!(&group.members, Members::Share(members) if !known_topics::unnamed(cluster, members, &group.progress).is_empty());
+    if groups.groups.values().any(lacks_names) {
+        turn.timers.set(Timer::Expiry, turn.context.now.monotonic.plus_ms(NEXT_TURN_MS));
+    } else {
+        begin(turn);
+    }
 }
 
 /// Examines the next groups.
@@ -68,7 +80,16 @@ fn look_at(turn: &mut Turn<'_>, classic: &ClassicGroups, unknown: &UnknownTopics
         (Members::Consumer(members), _) => (&|topic| members.subscribes(topic), i64::MIN),
         (Members::Streams(members), _) => (&|topic| members.subscribes(topic), i64::MIN),
         // As in Kafka, a share group stays until a client deletes it.
-        (Members::Share(_), _) => return super::progress::expire(turn, id, group),
+        (Members::Share(members), _) => {
+            let names = known_topics::unnamed(turn.context.cluster, members, &group.progress);
+            if !names.is_empty() {
+                if turn.bytes() >= EXPIRY_BYTES_PER_TURN {
+                    return false;
+                }
+                known_topics::remember(turn, id, &group.progress, names.into_iter());
+            }
+            return super::progress::expire(turn, id, group);
+        }
         (_, Some(live)) => (&|topic| live.keeps_offsets(topic), i64::MIN),
         (Members::Classic(value), None) => (&|_| false, value.current_state_timestamp),
         (Members::None, None) => (&|_| false, i64::MIN),

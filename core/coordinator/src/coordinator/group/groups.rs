@@ -102,7 +102,7 @@ impl Coordinator for Groups {
             }
         }
         live.unknown_topics = UnknownTopics::of(self, context.cluster);
-        expiry::begin(&mut turn);
+        expiry::begin_first(self, &mut turn);
     }
 
     fn decide(&self, live: &mut Live, context: &Context<'_>, caller: Caller, ask: Ask) -> Decision<Answer> {

@@ -12,6 +12,7 @@
 use super::Turn;
 use super::groups::Groups;
 use super::progress::{ProgressByLog, hidden, is_listed, write};
+use super::share::ShareGroup;
 use crate::controller::{ClusterState, TopicState};
 use crate::ids::LogId;
 use crate::limits::{CONSUMER_GROUP_BYTES_MAX, EXPIRY_BYTES_PER_TURN};
@@ -64,6 +65,15 @@ pub(super) fn remember<'a>(turn: &mut Turn<'_>, id: &str, stored: &ProgressByLog
     by_age.iter().rev().skip(NAMES_MAX - keys.len()).for_each(|(_, key)| write(turn, id, *key, None));
     let state = hidden(turn.context.now.wall.0.cast_unsigned());
     keys.into_iter().for_each(|key| write(turn, id, key, Some(&state)));
+}
+
+/// The topics that only the group's offsets tell it knows, as far as it has room for their names. Earlier releases stored no names.
+pub(super) fn unnamed<'a>(cluster: &'a ClusterState, group: &ShareGroup, stored: &ProgressByLog) -> Vec<&'a str> {
+    let listed = stored.keys().filter(|log_id| is_listed(stored, **log_id));
+    let ids: SortedSet<_> = listed.filter_map(|log_id| Some(cluster.partition_of(*log_id)?.0)).collect();
+    let names = ids.into_iter().filter_map(|id| Some(cluster.topic_by_id(id)?.name.as_str()));
+    let room = NAMES_MAX.saturating_sub(stored.range(FIRST_NAME..).count());
+    names.filter(|name| !group.subscribes(name) && !stored.contains_key(&key_of(name))).take(room).collect()
 }
 
 /// An administrator has deleted the group's offsets in this topic.

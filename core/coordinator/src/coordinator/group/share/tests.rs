@@ -7,12 +7,12 @@ use crate::coordinator::group::known_topics::NAMES_MAX;
 use crate::coordinator::group::rig::Rig;
 use crate::coordinator::group::{Answer, Ask, Client, Groups, ProgressAction, ProgressByLog, ProgressQuestion, Question};
 use crate::coordinator::rig::World;
-use crate::coordinator::{Caller, Coordinator};
+use crate::coordinator::{Caller, Coordinator, CoordinatorRecord};
 use crate::limits::{CONSUMER_GROUP_BYTES_MAX, EXPIRY_BYTES_PER_TURN, SHARE_GROUPS_MAX};
 use crate::protocol::messages::share_group_heartbeat::{Request, Response};
 use crate::protocol::{ErrorCode, Text};
 use crate::sorted::SortedSet;
-use ottla_base::share_progress::Progress;
+use ottla_base::share_progress::{Progress, ProgressRecord};
 
 fn rig() -> Rig {
     let mut rig = Rig::new(&[("group.share.assignment.interval.ms", "0"), ("group.share.max.size", "3")]);
@@ -87,6 +87,20 @@ fn a_group_remembers_only_the_newest_names_of_its_topics() {
     let topics: Vec<_> =
         listed.iter().map(|(log_id, state)| (rig.world.context().cluster.partition_of(*log_id), state.end)).collect();
     assert_eq!(topics, [(Some((ids[1], 0)), 0)]);
+}
+
+#[test]
+fn an_idle_group_of_an_earlier_release_knows_its_topic_after_a_recreation() {
+    let rig = &mut rig();
+    let log_id = rig.world.context().cluster.log_of("t", 0).expect("it exists");
+    let offset = CoordinatorRecord { key: ProgressRecord::key("g", log_id), value: Some(Progress::at(5).stamped(7, 0).encode()) };
+    rig.load_foreign(vec![Records(&"g".into()).epoch(Some(ShareGroupMetadataValue::default())), offset]);
+    rig.pass(10);
+    rig.world.delete_topic(rig.world.topic_id("t"));
+    rig.world.create_topic("t", 1);
+    send(rig, beat("a", 0));
+    let log_id = rig.world.context().cluster.log_of("t", 0).expect("it exists");
+    assert_eq!(progress(rig, ProgressAction::Load(log_id)).map(|states| states[&log_id].end), Ok(0));
 }
 
 #[test]
