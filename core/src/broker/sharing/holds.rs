@@ -59,7 +59,9 @@ impl Broker {
 
     /// Call it before a share partition is dropped.
     pub(super) fn hold_without(&mut self, key: &Key) {
-        if self.copies_letters(&key.group) && self.local.share(key).is_some_and(|share| first(share, is_dead).is_some()) {
+        if self.copies_letters(&key.group)
+            && self.local.share(key).is_some_and(|share| self.first(key.log_id, share, is_dead).is_some())
+        {
             self.sharing.holds.forgotten.insert(key.log_id);
         }
     }
@@ -136,13 +138,22 @@ impl Broker {
         shares.filter(|(group, _)| self.copies_letters(group)).map(|(group, share)| (group, &**share))
     }
 
+    /// The first offset in the log whose state passes the test. While the state loads, that may be any offset.
+    fn first(&self, log_id: LogId, share: &SharePartition, test: impl Fn(Standing) -> bool) -> Option<i64> {
+        let Some(window) = &share.window else { return Some(0) };
+        let replica = self.local.partitions.get(log_id).zip(self.local.replicas.group(log_id));
+        let (start, ranges) = (replica.map_or(0, |(partition, raft)| partition.log_start(raft).0), window.progress(0).unfinished);
+        ranges.iter().find(|range| range.offsets.end > start && test(range.standing)).map(|range| range.offsets.start.max(start))
+    }
+
     /// Retention must keep the records from this offset on. That includes locked ones, which their worker may still reject.
     pub(in crate::broker) fn held_from(&self, log_id: LogId) -> Offset {
         if self.sharing.holds.new_until.contains_key(&log_id) {
             return Offset(0);
         }
-        let firsts =
-            self.copying_shares(log_id).filter_map(|(_, share)| first(share, |standing| standing != Standing::Available));
+        let firsts = self
+            .copying_shares(log_id)
+            .filter_map(|(_, share)| self.first(log_id, share, |standing| standing != Standing::Available));
         Offset(firsts.min().unwrap_or(i64::MAX))
     }
 
@@ -162,8 +173,9 @@ impl Broker {
         self.review_holds(now);
         let mut has_refused = false;
         for (request, log_id, start) in core::mem::take(&mut self.sharing.holds.deletions) {
-            let needing =
-                self.copying_shares(log_id).filter(|(_, share)| first(share, is_dead).is_some_and(|first| first < start.0));
+            let needing = self
+                .copying_shares(log_id)
+                .filter(|(_, share)| self.first(log_id, share, is_dead).is_some_and(|first| first < start.0));
             let stalls: Vec<_> = needing.map(|(group, share)| Some((group.clone(), share.stall.clone()?))).collect();
             let Some(Parked { work: Work::DeleteRecords(job), .. }) = self.parking.get_mut(request) else { continue };
             if let Some((group, cause)) = stalls.iter().flatten().next() {
@@ -190,10 +202,4 @@ impl Broker {
 
 fn is_dead(standing: Standing) -> bool {
     matches!(standing, Standing::Dead(_))
-}
-
-/// The first offset whose state passes the test. While the state loads, that may be any offset.
-fn first(share: &SharePartition, test: impl Fn(Standing) -> bool) -> Option<i64> {
-    let Some(window) = &share.window else { return Some(0) };
-    window.progress(0).unfinished.iter().find(|range| test(range.standing)).map(|range| range.offsets.start)
 }

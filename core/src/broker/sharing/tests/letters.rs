@@ -363,6 +363,18 @@ fn retention_spares_the_record_of_a_letter() {
 }
 
 #[test]
+fn a_letter_whose_record_is_gone_holds_no_later_record() {
+    let mut queue = guarded(LETTER_USER_LEVEL, &["allow User:alice write topic dead"]);
+    assert_eq!(edit(&mut queue, Some("alice"), (GROUP, "g"), &COPIES), "0 ok");
+    queue.produce(2);
+    queue.fetch("a", 1);
+    queue.delete_records(1);
+    queue.acknowledge("a", (0, 0), Reject);
+    assert!(queue.describe().contains("lacks READ"));
+    assert_eq!((delete_both(&mut queue), log_start(&queue)), (0, 2));
+}
+
+#[test]
 fn a_leader_that_no_coordinator_reminds_asks_before_it_deletes() {
     for is_elected in [false, true] {
         let mut queue = stalled(&[("retention.ms", "1000")]);
