@@ -16,6 +16,8 @@ pub const EXPRESSION_TYPE_PARTS_MAX: usize = 1_000_000;
 pub const DECIMAL_DIGITS_MAX: u32 = 1000;
 /// Bytes of memory of a value that an expression builds, or of one group's aggregate. A larger value fails its expression.
 pub const VALUE_BYTES_MAX: usize = 8 * 1024 * 1024;
+/// Bytes of memory of the values that one expression has computed, and still needs. More fail the expression.
+pub const OPERANDS_BYTES_MAX: usize = 32 * 1024 * 1024;
 /// Milliseconds of a window, a grace period or a retention: 1,000 years. A longer one is refused.
 pub const DURATION_MS_MAX: i64 = 1000 * 365 * 24 * 60 * 60 * 1000;
 /// Steps of a `LIKE`, or of a lambda with the lambdas in it, for one row. More steps fail the expression.

@@ -100,7 +100,11 @@ impl Pull {
             let (mut values, step) = (read(&self.plan, &self.table, &row), &self.plan.steps[1]);
             if let Some(predicate) = step.operator.predicate() {
                 let holds = predicate.holds(&values, context);
-                if !holds.map_err(|why| report("FILTER", columns_of([predicate], &step.columns), why)).unwrap_or(false) {
+                let (holds, failure) = context.explain(holds);
+                if let Some(failure) = failure {
+                    report("FILTER", columns_of([predicate], &step.columns), failure);
+                }
+                if !holds {
                     continue;
                 }
             }

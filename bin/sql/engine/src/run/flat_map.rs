@@ -24,7 +24,9 @@ impl Processor for FlatMap {
         let mut budget = RowBudget::default();
         for call in &self.calls {
             let results = budget.spend(|| call.evaluate(&row.values, &mut turn.space.context).map(Value::array));
-            row.values.push(turn.or_default(results));
+            let (results, failure) = turn.space.context.explain(results);
+            turn.or_default(failure.map_or(Ok(()), Err));
+            row.values.push(results);
         }
         self.resume(Job { operator: self.operator, action: Action::Expand, row, ..Job::default() }, turn)
     }

@@ -35,7 +35,9 @@ impl Projection {
                 Some(column) => return take(&mut values[*column]),
                 None => budget.spend(|| expression.evaluate(values, context)),
             };
-            result.map_err(|failure| failures.push((at, failure))).unwrap_or_default()
+            let (value, failure) = context.explain(result);
+            failures.extend(failure.map(|failure| (at, failure)));
+            value
         }));
         swap(values, &mut self.spare);
         failures

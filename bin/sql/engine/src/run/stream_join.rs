@@ -45,7 +45,12 @@ impl Processor for StreamJoin {
             turn.space.jobs.extend([Job::over(operator, Action::Close, closed), Job { operator, side, row, ..Job::default() }]);
             return Ok(());
         }
-        if self.conditions[side as usize].iter().any(|part| part.holds(&row.values, &mut turn.space.context) == Ok(false)) {
+        // The filter behind the join reports a failure.
+        let is_false = |part: &Expr| {
+            let holds = part.holds(&row.values, &mut turn.space.context);
+            matches!(turn.space.context.explain(holds), (false, None))
+        };
+        if self.conditions[side as usize].iter().any(is_false) {
             return Ok(());
         }
         if row.timestamp >= self.oldest(side, now) {

@@ -116,17 +116,22 @@ impl Turn<'_> {
     /// The value of an expression; null if it fails.
     pub fn evaluate(&mut self, expression: &Expr, row: &[Value], budget: &mut RowBudget) -> Value {
         let result = budget.spend(|| expression.evaluate(row, &mut self.space.context));
-        let report = |failure| self.report(Kind::FailedExpression, columns_of([expression], self.space.input()), failure);
-        result.map_err(report).unwrap_or_default()
+        let (value, failure) = self.space.context.explain(result);
+        if let Some(failure) = failure {
+            self.report(Kind::FailedExpression, columns_of([expression], self.space.input()), failure);
+        }
+        value
     }
 
     pub fn holds(&mut self, predicate: &Expr, row: &[Value]) -> bool {
-        predicate.holds(row, &mut self.space.context).unwrap_or_else(|failure| {
+        let holds = predicate.holds(row, &mut self.space.context);
+        let (holds, failure) = self.space.context.explain(holds);
+        if let Some(failure) = failure {
             // A filter has the columns of its input, and `HAVING` reads those of its aggregate.
             let column = columns_of([predicate], &self.space.plan.steps[self.space.step].columns);
             self.report(Kind::FailedExpression, column, failure);
-            false
-        })
+        }
+        holds
     }
 
     pub fn or_default<T: Default>(&mut self, result: Result<T, impl Display>) -> T {

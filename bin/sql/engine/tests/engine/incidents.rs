@@ -22,6 +22,10 @@ SELECT * FROM sums EMIT CHANGES | sums x 1,1 @0 | BadRecord(Key) SOURCE 0/0 ID
 SELECT * FROM timed EMIT CHANGES | timed - -5 @0 | BadTimestamp SOURCE 0/0 T
 SELECT km, 1 / km AS share FROM rides EMIT CHANGES | rides a x,1 @0; rides a x,0 @0 | FailedExpression PROJECT 0/1 SHARE
 SELECT dock FROM rides WHERE 1 / km = 1 EMIT CHANGES | rides a x,0 @0 | FailedExpression FILTER 0/0 KM
+SELECT CAST(dock AS INT) AS n FROM rides EMIT CHANGES | rides a x,1 @0; rides a 1,1 @0 | FailedExpression PROJECT 0/0 N
+SELECT km FROM rides WHERE CAST(dock AS INT) > 0 EMIT CHANGES | rides a x,1 @0; rides a 1,1 @0 | FailedExpression FILTER 0/0 DOCK
+SELECT ARRAY[1 / km] AS a, km FROM rides EMIT CHANGES | rides a x,0 @0 | FailedExpression PROJECT 0/0 A
+SELECT bike, SUM(CAST(dock AS INT)) FROM rides GROUP BY bike EMIT CHANGES | rides a x,0 @0 | FailedExpression AGGREGATE 0/0 DOCK
 SELECT * FROM bikes EMIT CHANGES | bikes - x,1 @0 | NullKey SOURCE 0/0 BIKE
 SELECT dock, COUNT(*) FROM rides GROUP BY dock EMIT CHANGES | rides a ,1 @0 | NullKey AGGREGATE 0/0 DOCK
 SELECT bike, SUM(1 / km) FROM rides GROUP BY bike EMIT CHANGES | rides a x,0 @0 | FailedExpression AGGREGATE 0/0 KM

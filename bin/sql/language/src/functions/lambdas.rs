@@ -47,10 +47,15 @@ fn reduce(call: &mut Call) -> Outcome {
     match (call.value(0), call.value(1).clone()) {
         (_, Value::Null) => Ok(Value::Null),
         (Value::Map(entries), start) => {
-            in_java_order(entries).into_iter().try_fold(start, |state, (key, value)| call.apply(2, &[&state, key, value]))
+            in_java_order(entries).into_iter().try_fold(start, |state, (key, value)| step(call, &[&state, key, value]))
         }
-        (_, start) => call.array(0).iter().try_fold(start, |state, element| call.apply(2, &[&state, element])),
+        (_, start) => call.array(0).iter().try_fold(start, |state, element| step(call, &[&state, element])),
     }
+}
+
+/// The new state of `REDUCE`. It replaces the first of the inputs.
+fn step(call: &mut Call, inputs: &[&Value]) -> Outcome {
+    call.apply(2, inputs).inspect(|_| call.context.release(inputs[0]))
 }
 
 fn transform(call: &mut Call) -> Outcome {

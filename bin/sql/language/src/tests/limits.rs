@@ -73,6 +73,19 @@ fn large_results_fail() {
 }
 
 #[test]
+fn an_expression_holds_a_bounded_size_of_operands() {
+    const LARGE: &str = "LPAD('', 8000000, 'xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx')";
+    for (open, close) in [("IFNULL(@, ", ")"), ("@ + SUBSTRING(", ", 1, 1)"), ("CASE @ WHEN ", " THEN 'a' ELSE 'b' END")] {
+        let large = |levels| format!("({}'x'{}) IS NULL", open.repeat(levels), close.repeat(levels)).replace('@', LARGE);
+        check(&large(3), "false");
+        check(&large(5), &format!("fails: more than {OPERANDS_BYTES_MAX} bytes together"));
+    }
+    check(&format!("{}TRUE", format!("{LARGE} = '' OR ").repeat(5)), "true");
+    check(&format!("city IN ({}'Köln')", format!("{LARGE}, ").repeat(5)), "true");
+    check("LEN(REDUCE(GENERATE_SERIES(1, 40), LPAD('', 999999, 'x'), (s, n) => s + ''))", "999999");
+}
+
+#[test]
 fn long_work_fails() {
     let too_long = format!("fails: more than {STEPS_MAX} steps");
     check("FILTER(GENERATE_SERIES(1, 9999), n => LPAD('', 999999, 'x') = '')", &too_long);

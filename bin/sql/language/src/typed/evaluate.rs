@@ -1,6 +1,7 @@
 //! Evaluates a typed expression for one row.
 //!
 //! A failure ends the whole expression, with ksqlDB's exceptions: a cast and an item of a constructor become null.
+//! [`Context::explain`] then has the reason.
 
 use std::borrow::Cow;
 use std::cmp::Ordering;
@@ -37,7 +38,7 @@ impl Expr {
         match &self.kind {
             ExprKind::Column(index) => Ok(Cow::Borrowed(row.get(*index).unwrap_or(&Value::Null))),
             ExprKind::Literal(value) => Ok(Cow::Borrowed(value)),
-            _ => self.compute(row, context).map(Cow::Owned),
+            _ => context.operate(|context| self.compute(row, context)).and_then(|value| context.hold(value)).map(Cow::Owned),
         }
     }
 
@@ -62,7 +63,8 @@ impl Expr {
                 return choose(operand.as_deref(), branches, row, context)?.unwrap_or(otherwise).evaluate(row, context);
             }
             ExprKind::Cast(from) => {
-                from.read(row, context).and_then(|value| cast(&value, &from.sql_type, &self.sql_type)).unwrap_or_default()
+                let result = from.read(row, context).and_then(|value| cast(&value, &from.sql_type, &self.sql_type));
+                context.or_null(result)
             }
             ExprKind::Call { function, arguments } => return function.call(arguments, &self.sql_type, row, context),
             ExprKind::Lambda(body) => return body.evaluate(row, context),
@@ -89,7 +91,7 @@ impl Expr {
     }
 
     fn truth(&self, row: &[Value], context: &mut Context) -> Result<bool, Failure> {
-        self.test(row, context)?.ok_or_else(Failure::null_operand)
+        context.operate(|context| self.test(row, context))?.ok_or_else(Failure::null_operand)
     }
 
     fn subscript(&self, index: &Expr, row: &[Value], context: &mut Context) -> Result<Value, Failure> {
@@ -114,7 +116,11 @@ impl Expr {
 
     fn is_in(&self, list: &[Expr], row: &[Value], context: &mut Context) -> Result<Value, Failure> {
         let value = self.read(row, context)?;
-        any(list, |item| Ok(compare(Comparison::Equal, &value, &*item.read(row, context)?))).map(Value::from)
+        any(list, |item| item.equals(&value, row, context)).map(Value::from)
+    }
+
+    fn equals(&self, value: &Value, row: &[Value], context: &mut Context) -> Result<bool, Failure> {
+        context.operate(|context| Ok(compare(Comparison::Equal, value, &*self.read(row, context)?)))
     }
 
     fn like(&self, pattern: &Expr, escape: Option<char>, row: &[Value], context: &mut Context) -> Result<Value, Failure> {
@@ -143,8 +149,8 @@ fn choose<'a>(
     let wanted = operand.map(|operand| operand.read(row, context)).transpose()?;
     for (when, then) in branches {
         let is_chosen = match &wanted {
-            Some(wanted) => compare(Comparison::Equal, wanted, &*when.read(row, context)?),
-            None => when.holds(row, context)?,
+            Some(wanted) => when.equals(wanted, row, context)?,
+            None => context.operate(|context| when.holds(row, context))?,
         };
         if is_chosen {
             return Ok(Some(then));
@@ -154,7 +160,10 @@ fn choose<'a>(
 }
 
 fn items<'a>(items: impl Iterator<Item = &'a Expr>, row: &[Value], context: &mut Context) -> Result<Vec<Value>, Failure> {
-    collect_bounded(&mut items.map(|item| Ok(item.evaluate(row, context).unwrap_or_default())))
+    collect_bounded(&mut items.map(|item| {
+        let result = item.evaluate(row, context);
+        Ok(context.or_null(result))
+    }))
 }
 
 fn element(values: Option<&[Value]>, index: usize) -> Value {

@@ -121,7 +121,8 @@ impl Aggregate {
             [only] => read(only),
             several => Cow::Owned(Value::structure(several.iter().map(|argument| read(argument).into_owned()))),
         };
-        (input, outcome)
+        let ((), failure) = context.explain(outcome);
+        (input, failure.map_or(Ok(()), Err))
     }
 }
 
