@@ -1,6 +1,7 @@
 //! [`Reporter`]: counts the skipped and failed rows of one query, and gives them to the log at a bounded rate.
 
 use super::entry::{Content, Entry, Subject};
+use crate::commands::Metastore;
 use crate::limits::{SQL_LOG_BURST_MAX, SQL_LOG_RATE_MAX};
 use crate::queries::Deployed;
 use crate::service::Service;
@@ -9,7 +10,8 @@ use ottla_sql_engine::incident::{Incident, Incidents, Kind};
 use ottla_sql_runtime::Counters;
 use ottla_system::datetime::now_ms;
 use serde_json::{Value, json};
-use std::sync::{Arc, Mutex};
+use std::cell::RefCell;
+use std::sync::{Arc, Mutex, Weak};
 use std::time::{Duration, Instant};
 
 /// The log gets a query's count of missing entries at most so often.
@@ -29,8 +31,8 @@ pub struct Tally {
 pub struct Reporter {
     service: Arc<Service>,
     subject: Arc<Subject>,
-    /// False if the query's rows come from the log: each entry could cause the next one.
-    pub writes: bool,
+    /// The last answer of [`Reporter::writes`], and the metastore that it holds for.
+    writes: RefCell<(Weak<Metastore>, bool)>,
     quarters: usize,
     tally: Arc<Mutex<Tally>>,
     allowance: Allowance,
@@ -60,10 +62,9 @@ impl Reporter {
     fn new(service: &Arc<Service>, subject: Subject, quarters: usize) -> Reporter {
         let (log, tally, now) = (&service.processing_log, Arc::default(), Instant::now());
         crate::memory::unmetered(|| lock(&log.tallies).insert(subject.id.clone(), Arc::downgrade(&tally)));
-        let upstream = service.metastore().upstream(&subject.inputs);
         Reporter {
             service: service.clone(),
-            writes: !log.is_among(subject.inputs.iter().chain(upstream.iter().flat_map(|query| query.inputs()))),
+            writes: RefCell::default(),
             subject: Arc::new(subject),
             quarters,
             tally,
@@ -72,6 +73,17 @@ impl Reporter {
             last_note: now,
             last_stop: None,
         }
+    }
+
+    /// False if the query's rows come from the log: each entry could cause the next one. A later query can close that circle.
+    pub fn writes(&self) -> bool {
+        let (metastore, mut known) = (self.service.metastore(), self.writes.borrow_mut());
+        if known.0.as_ptr() != Arc::as_ptr(&metastore) {
+            let upstream = metastore.upstream(&self.subject.inputs);
+            let topics = self.subject.inputs.iter().chain(upstream.iter().flat_map(|query| query.inputs()));
+            *known = (Arc::downgrade(&metastore), !self.service.processing_log.is_among(topics));
+        }
+        known.1
     }
 
     pub fn id(&self) -> &str {
@@ -96,13 +108,15 @@ impl Reporter {
         }
         lock(&self.tally).count(incident.kind);
         let is_allowed = incident.stops || self.allowance.take(Instant::now());
-        self.left_out += u64::from(self.writes && !(is_allowed && self.add(Content::Row(incident), self.quarters)));
+        self.left_out += u64::from(self.writes() && !(is_allowed && self.add(Content::Row(incident), self.quarters)));
     }
 
     /// Takes a list, which may be empty. Call it about once a second at least.
     pub fn report_all(&mut self, incidents: Incidents) {
         incidents.list.into_iter().for_each(|incident| self.report(incident));
-        self.left_out += if self.writes { incidents.left_out } else { 0 };
+        if incidents.left_out > 0 && self.writes() {
+            self.left_out += incidents.left_out;
+        }
         if self.left_out > 0 && self.last_note.elapsed() >= NOTE_EVERY {
             self.note_left_out();
         }

@@ -79,7 +79,7 @@ impl<'a> Watched<'a> {
         let mut sentences = Vec::from_iter(sources.find_map(|deployed| freshness::standstill(self.session, &deployed)));
         if let Some(first) = self.first.as_ref().filter(|_| tally.total() > 0) {
             sentences.push(format!("Rows were skipped or have failed: {}. The first is in {first}", tally.parts().join(", ")));
-            let stream = metastore.catalog.built_in().filter(|_| self.reporter.writes);
+            let stream = metastore.catalog.built_in().filter(|_| self.reporter.writes());
             sentences.extend(stream.map(|log| format!("To list them: SELECT * FROM {} WHERE query_id = '{id}';", log.name)));
         }
         let mut warning = tally.to_json();
