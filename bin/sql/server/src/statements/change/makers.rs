@@ -18,6 +18,15 @@ pub fn authorize(session: &Session, catalog: &Catalog, applied: &Applied) -> Res
     let controlled = applied.paused.iter().chain(&applied.resumed).filter_map(|id| catalog.query(id));
     let of_source_tables = controlled.filter(|query| query.plan.sink.is_none()).filter_map(|query| query.creates.as_ref());
     let named = applied.entity.rsplit_once('/').map(|(definition, _)| definition.to_owned());
+    if let Some(log) = catalog.built_in()
+        && named.as_ref().is_some_and(|named| ["stream", "table"].iter().any(|kind| *named == format!("{kind}/`{}`", log.name)))
+        && !may_alter_cluster(session)?
+    {
+        let need = format!("For that, user {user} needs an ACL for Alter on the cluster. Choose another name.");
+        return Err(
+            Code::TopicDenied.error(format!("The name {} would hide the processing log from all users. {need}", log.name))
+        );
+    }
     for definition in named.into_iter().chain(of_source_tables.map(|name| format!("table/`{name}`"))) {
         let Some(maker) = metastore.makers.get(&definition).filter(|maker| maker.as_ref() != Some(user)) else { continue };
         let Some((kind, name)) = definition.split_once('/') else { continue };
