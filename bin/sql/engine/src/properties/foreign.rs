@@ -73,10 +73,7 @@ pub const TABLE: &[(Treatment, &str)] = &[
     ),
     (Only("false", "the key chooses the partition"), "partitioner.ignore.keys"),
     (Only("false", "a query commits its own transactions"), "transaction.two.phase.commit.enable"),
-    (
-        Refused("use ottla.bad.records and ottla.dead.letter.topic"),
-        "default.deserialization.exception.handler deserialization.exception.handler errors.dead.letter.queue.topic.name",
-    ),
+    (Refused("use ottla.bad.records and ottla.dead.letter.topic"), "errors.dead.letter.queue.topic.name"),
     (Refused("name the column with the time in WITH (TIMESTAMP=…)"), "default.timestamp.extractor"),
     (
         Refused("KEY_FORMAT, VALUE_FORMAT and WINDOW_SIZE in WITH say how to read and write records"),

@@ -28,6 +28,9 @@ pub const ASSERT_TOPIC_TIMEOUT: &str = "ksql.assert.topic.default.timeout.ms";
 pub const ASSERT_SCHEMA_TIMEOUT: &str = "ksql.assert.schema.default.timeout.ms";
 /// ksqlDB's way to choose between two of the three values of [`BAD_RECORDS`].
 const FAIL_ON_BAD_RECORD: &str = "ksql.fail.on.deserialization.error";
+/// Kafka Streams' way to choose between the same two: by a Java class.
+const HANDLER: &str = "deserialization.exception.handler";
+const HANDLERS: [(&str, &str); 2] = [("LogAndContinueExceptionHandler", "skip"), ("LogAndFailExceptionHandler", "stop")];
 
 enum Kind {
     Choice(&'static [&'static str]),
@@ -70,12 +73,16 @@ pub fn names() -> impl Iterator<Item = &'static str> {
 pub fn short_name(name: &str) -> &str {
     let prefixes = ["ksql.streams.", "main.consumer.", "consumer.", "producer."];
     let name = prefixes.iter().fold(name, |name, prefix| name.strip_prefix(prefix).unwrap_or(name));
-    if name == "statestore.cache.max.bytes" { CACHE_BYTES } else { name }
+    match name {
+        "statestore.cache.max.bytes" => CACHE_BYTES,
+        "default.deserialization.exception.handler" => HANDLER,
+        _ => name,
+    }
 }
 
 /// Whether the property has an effect.
 pub fn is_honoured(name: &str) -> bool {
-    names().chain([FAIL_ON_BAD_RECORD]).any(|known| known == short_name(name))
+    names().chain([FAIL_ON_BAD_RECORD, HANDLER]).any(|known| known == short_name(name))
 }
 
 /// Whether Ottla or ksqlDB has this property.
@@ -94,6 +101,13 @@ pub fn set(properties: &mut Properties, name: &str, value: &str) -> Result<(), S
     if name == FAIL_ON_BAD_RECORD {
         return set(properties, BAD_RECORDS, if choice(name, value, &["true", "false"])? == "true" { "stop" } else { "skip" });
     }
+    if name == HANDLER {
+        let class = value.strip_prefix("org.apache.kafka.streams.errors.");
+        let Some((_, choice)) = HANDLERS.iter().find(|(known, _)| class == Some(known)) else {
+            return Err(format!("Ottla does not support {name}={value:?}: use {BAD_RECORDS} and {DEAD_LETTER_TOPIC}"));
+        };
+        return set(properties, BAD_RECORDS, choice);
+    }
     let Some((_, kind, _)) = HONOURED.iter().find(|(known, ..)| *known == name) else { return check_foreign(name, value) };
     let value = match *kind {
         Kind::Choice(words) => choice(name, value, words)?.to_owned(),
@@ -110,7 +124,7 @@ pub fn set(properties: &mut Properties, name: &str, value: &str) -> Result<(), S
 
 /// Brings a property back to its default.
 pub fn unset(properties: &mut Properties, name: &str) {
-    properties.remove(if short_name(name) == FAIL_ON_BAD_RECORD { BAD_RECORDS } else { short_name(name) });
+    properties.remove(if [FAIL_ON_BAD_RECORD, HANDLER].contains(&short_name(name)) { BAD_RECORDS } else { short_name(name) });
 }
 
 /// The value of a property, or its default.

@@ -8,6 +8,16 @@ fn a_property_is_honoured_or_changes_no_row_or_is_refused_with_the_reason() {
         ("ksql.streams.main.consumer.auto.offset.reset", " Earliest", Ok("auto.offset.reset=earliest")),
         ("ksql.streams.statestore.cache.max.bytes", "10", Ok("cache.max.bytes.buffering=10")),
         ("ksql.fail.on.deserialization.error", "true", Ok("ottla.bad.records=stop")),
+        (
+            "default.deserialization.exception.handler",
+            "org.apache.kafka.streams.errors.LogAndFailExceptionHandler",
+            Ok("ottla.bad.records=stop"),
+        ),
+        (
+            "deserialization.exception.handler",
+            "org.apache.kafka.streams.errors.LogAndContinueExceptionHandler",
+            Ok("ottla.bad.records=skip"),
+        ),
         ("ksql.functions.collect_list.limit", "-1", Ok("ksql.functions.collect_list.limit=-1")),
         ("ksql.assert.topic.default.timeout.ms", "5000", Ok("ksql.assert.topic.default.timeout.ms=5000")),
         ("ksql.create.or.replace.enabled", "TRUE", Ok("")),
