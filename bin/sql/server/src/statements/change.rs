@@ -124,8 +124,10 @@ pub fn execute(session: &Session, metastore: &Metastore, writer: &CommandWriter,
         warnings.push(format!("Flink has not started the query. The server will try again. {error}"));
     }
     for deployed in applied.resumed.iter().filter_map(|id| metastore.query(id)) {
-        let pause = service.queries.rights.pause(&deployed);
-        warnings.extend(pause.map(|(reason, _)| format!("{} is still paused. {reason}", deployed.query.id)));
+        if let Some((reason, _)) = service.queries.rights.pause(&deployed) {
+            warnings.push(format!("{} is still paused. {reason}", deployed.query.id));
+            entity["commandStatus"]["message"] = json!("A query resumes when its author has the rights that it needs.");
+        }
     }
     entity["warnings"] = warnings.into_iter().map(|message| json!({ "message": message })).collect();
     Ok(entity)

@@ -68,9 +68,11 @@ impl Sum {
     /// A sum that outgrows its decimal type stops the query, as in ksqlDB. After `undo`, the next row may still bring it back.
     fn check(&self, state: &Value) -> Result<(), Failure> {
         match (state, &self.0) {
-            (Value::Decimal(sum), SqlType::Decimal { precision, scale }) => fit_decimal(sum, *precision, *scale)
-                .map(drop)
-                .map_err(|failure| Failure::fatal(format!("{failure} CAST the argument of SUM to a wider DECIMAL."))),
+            (Value::Decimal(sum), SqlType::Decimal { precision, scale }) => {
+                fit_decimal(sum, *precision, *scale).map(drop).map_err(|failure| {
+                    Failure::fatal(format!("{failure} Drop the table, and CAST the argument of SUM to a wider DECIMAL."))
+                })
+            }
             _ => Ok(()),
         }
     }
