@@ -98,7 +98,7 @@ const GROUPS: &[Internal] = &[
     Internal {
         pattern: "_ottla-sql-*",
         content: "a copy of a SQL query's offsets",
-        warning: "A change does not move the query, and makes its lag wrong. TERMINATE ends the query and deletes this group",
+        warning: "A move forward makes the query skip records, and other changes make its lag wrong. TERMINATE ends the query and deletes this group",
         needs: &[],
     },
 ];
