@@ -87,7 +87,7 @@ fn a_user_logs_in_with_its_password_until_that_is_replaced_or_deleted() {
     assert!(run(&token).status.success());
     let deleted = run(&format!("user delete alice --command-config try.properties --bootstrap {sasl}"));
     let deleted = String::from_utf8_lossy(&deleted.stderr);
-    assert!(deleted.contains("`ottla acl remove alice --all`") && deleted.contains("can still log in"), "{deleted}");
+    assert!(deleted.contains("`ottla acl remove alice --all`") && deleted.contains("\nClients can still log in"), "{deleted}");
     assert!(!run("topic list --command-config new").status.success());
     assert!(broker.sentence(&words("user delete admin"), 0).contains("Only a command with a login"));
     for line in ["user delete alice", "user password alice"] {

@@ -153,8 +153,13 @@ impl Print {
 
     /// Reports a change: one sentence on standard error for people, the data on standard output for programs.
     fn acknowledge(&self, sentence: &str, done: output::Section) -> Result<(), Failed> {
+        self.acknowledge_all(&[sentence], done)
+    }
+
+    /// As [`Self::acknowledge`], with a line for each sentence.
+    fn acknowledge_all(&self, sentences: &[impl AsRef<str>], done: output::Section) -> Result<(), Failed> {
         if self.output == output::Format::Table {
-            eprintln!("{}", printable(sentence));
+            sentences.iter().for_each(|sentence| eprintln!("{}", printable(sentence.as_ref())));
             return Ok(());
         }
         let mut report = output::Report::default();

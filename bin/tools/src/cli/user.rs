@@ -188,7 +188,7 @@ fn delete(client: &mut Client, name: &str, print: &Print) -> Result<(), Failed> 
     }
     let mut deleted = Section::new("deleted", &["user", "acls left", "tokens left"]);
     deleted.row(vec![name.into(), acls.into(), tokens.into()]);
-    print.acknowledge(&lines.join("\n"), deleted)
+    print.acknowledge_all(&lines, deleted)
 }
 
 /// Points out a user's name that may be misspelt. Says nothing if the cluster has no SCRAM users, or does not show them.
