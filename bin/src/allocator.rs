@@ -7,7 +7,7 @@
 
 use mimalloc::MiMalloc;
 use std::alloc::{GlobalAlloc, Layout};
-use std::ffi::c_void;
+use std::ffi::{c_int, c_long, c_void};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use std::{io, thread};
@@ -22,11 +22,16 @@ static IS_REPORTING: AtomicBool = AtomicBool::new(false);
 
 /// Time between two returns of free memory.
 const PERIOD: Duration = Duration::from_secs(3);
+/// The number of the option `mi_option_purge_delay`: milliseconds until a free page goes back to the system.
+const PURGE_DELAY: c_int = 15;
+/// With the default of one second, the freed pages of large SQL requests add up to a third of the server's memory limit.
+const SQL_PURGE_DELAY_MS: c_long = 10;
 
 // SAFETY: these are the declarations of `mimalloc.h`. Any thread may call them at any time, with any argument.
 unsafe extern "C" {
     safe fn mi_malloc(size: usize) -> *mut c_void;
     safe fn mi_collect(force: bool);
+    safe fn mi_option_set(option: c_int, value: c_long);
 }
 
 /// As [`MiMalloc`], but asks for an alignment only if a block might lack it. mimalloc pads aligned blocks, often to its next size.
@@ -70,6 +75,7 @@ fn report(before: usize, after: usize) {
 /// Lets the SQL server keep its requests within their budget of memory.
 pub fn report_to_sql_server() {
     IS_REPORTING.store(true, Ordering::Relaxed);
+    mi_option_set(PURGE_DELAY, SQL_PURGE_DELAY_MS);
 }
 
 /// Starts the thread that returns free memory. It runs until the process ends.
@@ -91,6 +97,15 @@ pub fn start_returning_memory() -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_option_for_purges_has_its_number() {
+        // SAFETY: this is the declaration of `mimalloc.h`.
+        unsafe extern "C" {
+            safe fn mi_option_get(option: c_int) -> c_long;
+        }
+        assert_eq!(mi_option_get(PURGE_DELAY), 1000, "its default");
+    }
 
     #[test]
     fn every_block_has_its_alignment() {
