@@ -5,7 +5,8 @@ use crate::console_api::until;
 
 #[test]
 fn a_stalled_queue_says_why_until_it_is_repaired() {
-    let (broker, http) = Broker::with_console("stalled-queue", "offsets.topic.num.partitions=1\ngroup.share.assignment.interval.ms=0");
+    let (broker, http) =
+        Broker::with_console("stalled-queue", "offsets.topic.num.partitions=1\ngroup.share.assignment.interval.ms=0");
     let run = |line: &str| broker.print(&line.split_whitespace().collect::<Vec<_>>());
     run("topic create jobs --partitions 1");
     run("topic create failed --partitions 1 --config errors.deadletterqueue.group.enable=true --config max.message.bytes=100");

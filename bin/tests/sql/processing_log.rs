@@ -91,6 +91,21 @@ fn the_row_that_stops_a_query_has_one_entry_and_a_flood_is_counted() {
 }
 
 #[test]
+fn a_running_query_writes_no_entries_once_the_log_feeds_it() {
+    let (broker, server) = start("sql-log-circle", &[]);
+    let api = &server.api;
+    let id = api.create(&(pairs("pairs") + "CREATE STREAM shares AS SELECT a / b AS share FROM pairs;"));
+    broker.feed(&["produce", "pairs"], "{\"a\":1,\"b\":0}\n");
+    let first = json!([["FAILED_EXPRESSION", "pairs", 0, 0, "SHARE"]]);
+    api.await_rows(&format!("{PLACES};"), first.clone());
+    api.run("SET 'auto.offset.reset'='earliest'; INSERT INTO pairs SELECT 1 AS a, 0 AS b FROM ksql_processing_log;");
+    eventually(true, || api.explain(&id)["metrics"]["failedExpressions"].as_u64() > Some(1));
+    broker.feed(&["produce", "pairs"], "{\"a\":7,\"b\":1}\n");
+    api.await_rows("SELECT share FROM shares WHERE share = 7;", json!([[7]]));
+    assert_eq!(api.rows(&format!("{PLACES};")), first);
+}
+
+#[test]
 fn an_entry_reaches_only_those_who_may_read_its_topic() {
     const PASSWORD: &str = "a-long-password-of-bob";
     let secured = Secured::start("sql-log-rights", "");
@@ -101,6 +116,8 @@ fn an_entry_reaches_only_those_who_may_read_its_topic() {
     }
     let (admin, bob) = (log_in(&server, "admin", &secured.password()), log_in(&server, "bob", PASSWORD));
     admin.run(&(pairs("secret") + &pairs("open")));
+    let hiding = "CREATE STREAM ksql_processing_log (a INT) WITH (KAFKA_TOPIC='open', VALUE_FORMAT='JSON');";
+    refused(&bob.ksql(hiding), 40301, "Alter on the cluster");
     let copy = bob.create("CREATE STREAM errors AS SELECT source_topic FROM ksql_processing_log;");
     let (_, mut live) = bob.push(&from_start("SELECT source_topic FROM ksql_processing_log EMIT CHANGES;"));
     for topic in ["secret", "open"] {
