@@ -21,8 +21,10 @@ use crate::security::{Identity, Operation, Proof, Requester, ResourceType};
 
 const KEY: &str = "ottla.rights";
 const KNOWN: &str = "known";
+/// The names of a SQL server's own topics begin so.
+pub(super) const SQL_PREFIX: &str = "_ottla-sql-";
 /// The start and the end of the name of a command topic.
-const COMMAND_TOPIC: (&str, &str) = ("_ottla-sql-", "-commands");
+const COMMAND_TOPIC: (&str, &str) = (SQL_PREFIX, "-commands");
 
 /// An operation on the topic with this name.
 pub type Right = (Operation, String);
@@ -78,7 +80,7 @@ fn decide(view: &View<'_>, command_topic: &str, user: &str, rights: &[Text]) -> 
     let may = |operation, topic: &str| {
         !view.has_authorizer() || requester.decide(access.acls(), operation, ResourceType::Topic, topic).is_allowed()
     };
-    let is_known = access.logins().users.contains_key(user) || view.gate.plain_users.contains(user);
+    let is_known = view.has_password(Some(&identity));
     let row = |name: Text, value: &str| Configs { name, value: Some(value.into()), ..Configs::default() };
     let mut rows = vec![row(KEY.into(), if is_known { KNOWN } else { "unknown" })];
     for key in rights {

@@ -265,6 +265,7 @@ fn a_group_gets_only_a_topic_that_takes_letters_and_keeps_it() {
         ("typed", "validates schemas"),
         ("__consumer_offsets", "internal"),
         ("_schemas", "internal"),
+        ("_ottla-sql-default_-commands", "internal"),
         ("a b", "invalid"),
     ];
     let names_group =
