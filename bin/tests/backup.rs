@@ -1,6 +1,7 @@
 //! Tests `ottla backup` with a folder. The lane `backup` has a bucket, three brokers, logins and kills.
 
 mod interleaved;
+mod letters;
 
 use crate::broker::{Broker, Process, ottla};
 use ottla_client::producer::{Producer, Settings, Transactional};

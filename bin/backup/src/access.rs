@@ -3,6 +3,7 @@
 
 use crate::cluster::Cluster;
 use crate::error::Result;
+use crate::letters::LETTER_SETTINGS;
 use crate::progress::warn;
 use crate::topics::Settings;
 use ottla_client::{Failure, Resource, Target};
@@ -157,14 +158,21 @@ impl Cluster {
         let listed =
             listed.config_resources.iter().map(|it| Resource { kind: it.resource_type, name: it.resource_name.to_string() });
         let all = [Resource { kind: Resource::BROKER, name: String::new() }].into_iter().chain(listed);
-        all.map(|it| Ok(ResourceSettings { values: self.overrides(&it)?, kind: it.kind, name: it.name })).collect()
+        let read = |resource: Resource| {
+            let mut values = self.overrides(&resource)?;
+            self.read_letter_user(&resource, &mut values)?;
+            Ok(ResourceSettings { values, kind: resource.kind, name: resource.name })
+        };
+        all.map(read).collect()
     }
 
+    /// Leaves out those of dead letters: see [`Cluster::add_letters`].
     pub(crate) fn add_settings(&mut self, settings: &[ResourceSettings]) -> Result<()> {
         for ResourceSettings { kind, name, values } in settings {
             let resource = Resource { kind: *kind, name: name.clone() };
             let present = self.overrides(&resource)?;
-            let missing = values.iter().filter(|(name, _)| !present.contains_key(*name));
+            let missing =
+                values.iter().filter(|(name, _)| !present.contains_key(*name) && !LETTER_SETTINGS.contains(&name.as_str()));
             let edits: Vec<_> = missing.map(|(name, value)| (name.as_str(), Some(value.as_str()))).collect();
             if edits.is_empty() || self.client.alter_configs(&resource, &edits).is_ok() {
                 continue;
@@ -181,7 +189,7 @@ impl Cluster {
         Ok(())
     }
 
-    fn overrides(&mut self, resource: &Resource) -> Result<Settings> {
+    pub(crate) fn overrides(&mut self, resource: &Resource) -> Result<Settings> {
         let own: &[Source] =
             if resource.kind == Resource::BROKER { &[Source::ClusterDefault] } else { &[Source::Group, Source::ClientMetrics] };
         let configs = self

@@ -6,7 +6,7 @@
 //! | `backup` | from a cluster into a folder or a bucket, and back |
 //! | `adopt` | from a running Kafka into Ottla |
 //! | `target`, `import` | creates and opens the topics of an import; writes their batches |
-//! | `topics`, `groups`, `access` | reads and writes all that is no record |
+//! | `topics`, `groups`, `access`, `letters` | reads and writes all that is no record |
 //! | `cluster`, `fetch` | finds leaders, and reads whole batches |
 //! | `parallel`, `progress`, `error`, `limits` | threads, messages and bounds |
 
@@ -20,6 +20,7 @@ mod error;
 mod fetch;
 mod groups;
 mod import;
+mod letters;
 mod limits;
 mod parallel;
 mod progress;

@@ -4,6 +4,7 @@ use super::survey::{Clusters, Options, Survey};
 use crate::cluster::Cluster;
 use crate::error::Result;
 use crate::groups::Pending;
+use crate::letters::LETTER_SETTINGS;
 use crate::target::portable;
 use crate::topics::Topic;
 use ottla_client::Resource;
@@ -103,8 +104,12 @@ fn of_groups(clusters: &mut Clusters) -> Result<Findings> {
 fn of_settings(Clusters { source, target }: &mut Clusters) -> Result<Findings> {
     let mut findings = Findings::new();
     for settings in source.settings()? {
-        let resource = Resource { kind: settings.kind, name: settings.name };
-        for (name, value) in &settings.values {
+        let resource = Resource { kind: settings.kind, name: settings.name.clone() };
+        let refusal = target
+            .letter_edits(&settings)
+            .and_then(|edits| if edits.is_empty() { Ok(()) } else { Ok(target.client.check_configs(&resource, &edits)?) });
+        findings.extend(refusal.err().map(|why| (format!("dead letters of {}", resource.about()), why.to_string())));
+        for (name, value) in settings.values.iter().filter(|(name, _)| !LETTER_SETTINGS.contains(&name.as_str())) {
             let why = if resource.kind == Resource::BROKER {
                 Some("Ottla's brokers keep their own settings".to_owned())
             } else {

@@ -57,6 +57,8 @@ impl Restore {
         eprintln!("Restoring {} from backup {id}.", size(manifest.bytes()));
         self.import(&repository, &manifest, &topics)
             .map_err(|error| format!("{error}. The topics refuse producers until a restore finishes"))?;
+        // Earlier, the topic of an unfinished restore could not be deleted.
+        cluster.add_letters(&manifest.settings)?;
         self.active.check("in this cluster", &cluster.set_offsets(&manifest.groups)?)?;
         cluster.add_users(&manifest.users)?;
         // Earlier, a quota would slow the import down.

@@ -1,0 +1,77 @@
+//! Copies the dead-letter settings of share groups together with their user.
+//!
+//! A client that sets them in the ordinary way becomes that user. The letters would then have the rights of the super user who
+//! runs the command. Settings from Kafka or from an earlier release have no user, and get none.
+
+use crate::access::ResourceSettings;
+use crate::cluster::Cluster;
+use crate::error::Result;
+use crate::progress::warn;
+use crate::topics::Settings;
+use ottla_client::Resource;
+use ottla_core::config::share::{DEAD_LETTER_COPY, DEAD_LETTER_RESTORE, DEAD_LETTER_TOPIC, DEAD_LETTER_USER};
+use ottla_core::protocol::ErrorCode;
+
+/// These settings move only together.
+pub(crate) const LETTER_SETTINGS: [&str; 3] = [DEAD_LETTER_TOPIC, DEAD_LETTER_COPY, DEAD_LETTER_USER];
+
+impl Cluster {
+    /// Adds the user to a group's settings. It is empty if the cluster hides it from this client.
+    pub(crate) fn read_letter_user(&mut self, group: &Resource, values: &mut Settings) -> Result<()> {
+        if values.contains_key(DEAD_LETTER_TOPIC) {
+            // One answer has all three, so that the user is the one of these values.
+            let rows = self.client.configs(group, &LETTER_SETTINGS.map(str::to_owned))?;
+            values.retain(|name, _| !LETTER_SETTINGS.contains(&name.as_str()));
+            values
+                .extend(rows.into_iter().map(|row| (row.name.to_string(), row.value.as_deref().unwrap_or_default().to_owned())));
+        }
+        Ok(())
+    }
+
+    /// Gives the groups their dead letters. Call it after the topics exist.
+    pub(crate) fn add_letters(&mut self, settings: &[ResourceSettings]) -> Result<()> {
+        for settings in settings {
+            let group = Resource { kind: settings.kind, name: settings.name.clone() };
+            let edits = self.letter_edits(settings)?;
+            let Some((_, topic)) = edits.first().copied() else { continue };
+            match self.client.alter_configs(&group, &edits) {
+                // The cluster may be below the level of users.
+                Err(failure) if failure.is(ErrorCode::InvalidConfig) && !settings.values.contains_key(DEAD_LETTER_USER) => {
+                    self.client.alter_configs(&group, &edits[..2])?;
+                }
+                outcome => outcome?,
+            }
+            if let Err(failure) = self.client.check_configs(&group, &[(DEAD_LETTER_TOPIC, topic)])
+                && failure.is(ErrorCode::InvalidConfig)
+            {
+                warn(format!("dead letters will wait for their topic: {failure}"));
+            }
+        }
+        Ok(())
+    }
+
+    /// The topic, the copy and the user that a group is to get. A group that names a topic here gets nothing.
+    pub(crate) fn letter_edits<'a>(&mut self, settings: &'a ResourceSettings) -> Result<Vec<(&'static str, Option<&'a str>)>> {
+        let ResourceSettings { kind, name, values } = settings;
+        let [topic, copy, user] = LETTER_SETTINGS.map(|setting| values.get(setting).map(String::as_str));
+        if topic.or(copy).is_none() {
+            return Ok(Vec::new());
+        }
+        let present = self.overrides(&Resource { kind: *kind, name: name.clone() })?;
+        let [own_topic, own_copy] = [DEAD_LETTER_TOPIC, DEAD_LETTER_COPY].map(|setting| present.get(setting).map(String::as_str));
+        if own_topic.is_some() {
+            if (own_topic, own_copy) != (topic, copy) {
+                warn(format!("group {name} has settings for dead letters in this cluster, and keeps them"));
+            }
+            return Ok(Vec::new());
+        }
+        if user == Some("") {
+            return Err(format!(
+                "only a super user of the source sees whose rights the dead letters of group {name} have; log in as one with \
+                 --from-config, or let their user set {DEAD_LETTER_TOPIC} in this cluster"
+            )
+            .into());
+        }
+        Ok(vec![(DEAD_LETTER_TOPIC, topic), (DEAD_LETTER_COPY, copy), (DEAD_LETTER_RESTORE, Some(user.unwrap_or_default()))])
+    }
+}
