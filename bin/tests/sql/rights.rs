@@ -3,17 +3,18 @@
 use super::security::log_in;
 use super::{Api, COMMAND_TOPIC, Server, eventually, refused};
 use crate::broker::http::Http;
-use crate::broker::{Broker, free_port};
+use crate::broker::{Broker, Process, free_port};
 use crate::secured::Secured;
 use base64::Engine;
 use ottla_client::protocol::ErrorCode;
 use ottla_client::protocol::messages::describe_configs::DescribeConfigsRequest;
-use ottla_client::{Client, ClientFile, Target};
+use ottla_client::{Client, ClientFile, Resource, Target};
 use ottla_core::api::rights::{Lacks, question};
 use ottla_core::security::Operation;
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader, ErrorKind, Read, Write};
 use std::net::{TcpListener, TcpStream};
+use std::process::Stdio;
 use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 use std::time::Duration;
@@ -34,9 +35,11 @@ enum Thing {
     Inserts,
     Search,
     Events,
+    /// The dead letters of a share group, with copies.
+    Letters,
 }
 
-use Thing::{CreateAs, Events, InsertInto, Inserts, Print, Push, Replaced, Search};
+use Thing::{CreateAs, Events, InsertInto, Inserts, Letters, Print, Push, Replaced, Search};
 
 /// The user, the commands that take and return something, a part of the queries' reason, and the things that stop.
 type Loss = (&'static str, &'static str, &'static str, &'static str, &'static [Thing]);
@@ -47,14 +50,14 @@ const LOSSES: [Loss; 6] = [
         "acl deny ann --operation read --topic ann.in",
         "acl remove ann --deny --topic ann.in",
         "user ann, has lost Read on topic ann.in",
-        &[CreateAs, InsertInto, Replaced, Push, Print, Search],
+        &[CreateAs, InsertInto, Replaced, Push, Print, Search, Letters],
     ),
     (
         "bob",
         "acl deny bob --operation write --prefixed --topic bob.out",
         "acl remove bob --deny --prefixed --topic bob.out",
         "user bob, has lost Write on topic bob.out",
-        &[CreateAs, InsertInto, Replaced, Inserts],
+        &[CreateAs, InsertInto, Replaced, Inserts, Letters],
     ),
     (
         "cat",
@@ -70,7 +73,7 @@ const LOSSES: [Loss; 6] = [
         "user delete fay",
         "user create fay --password-file -",
         "user fay, no longer exists",
-        &[CreateAs, InsertInto, Replaced, Push, Print, Inserts, Search, Events],
+        &[CreateAs, InsertInto, Replaced, Push, Print, Inserts, Search, Events, Letters],
     ),
 ];
 
@@ -167,7 +170,7 @@ impl Things {
         let is_written = |result| self.written(admin, result).as_array().expect("rows").contains(&json!([word]));
         let queries = self.queries.iter().filter(|(_, result, _)| is_written(*result)).map(|(thing, ..)| *thing);
         let feeds = self.feeds.iter().filter(|(thing, feed)| if *thing == Inserts { is_written("fed") } else { feed.has(word) });
-        queries.chain(feeds.map(|(thing, _)| *thing)).collect()
+        queries.chain(feeds.map(|(thing, _)| *thing)).chain(is_written("letters").then_some(Letters)).collect()
     }
 
     /// The queries that are paused for this reason.
@@ -182,6 +185,25 @@ impl Things {
     fn ended(&self) -> impl Iterator<Item = Thing> {
         self.feeds.iter().filter(|(_, feed)| feed.thread.is_finished()).map(|(thing, _)| *thing)
     }
+}
+
+/// Lets the user set up dead letters for the topic `in`, and starts a worker that rejects every record.
+fn start_letters(secured: &Secured, admin: &Api, user: &str) -> Process {
+    let (broker, topic) = (&secured.broker, format!("{user}.out-letters"));
+    run(broker, &format!("topic create {topic} --partitions 1 --config errors.deadletterqueue.group.enable=true"), "");
+    run(broker, &format!("acl allow {user} --operation all --group {user}"), "");
+    admin.run(&format!("CREATE STREAM {user}_letters (word STRING) WITH (KAFKA_TOPIC='{topic}', VALUE_FORMAT='JSON');"));
+    let mechanism = if PLAIN_USERS.contains(&user) { "" } else { "sasl.mechanism=SCRAM-SHA-256" };
+    let file = ClientFile::read(&login_of(secured, user, mechanism)).expect("valid");
+    let settings = [
+        ("share.auto.offset.reset", Some("earliest")),
+        ("errors.deadletterqueue.topic.name", Some(topic.as_str())),
+        ("errors.deadletterqueue.copy.record.enable", Some("true")),
+    ];
+    let mut client = Client::new(vec![secured.address("SASL_PLAINTEXT")], file.security, Duration::from_secs(90));
+    client.alter_configs(&Resource { kind: Resource::GROUP, name: user.into() }, &settings).expect("the user may");
+    let worker = ["kafka-console-share-consumer", "--topic", &format!("{user}.in"), "--group", user, "--reject"];
+    Process::start(broker.command(&worker).stdout(Stdio::null()))
 }
 
 fn basic(user: &str) -> String {
@@ -240,13 +262,14 @@ fn each_thing_stops_with_a_right_that_it_needs_and_a_query_goes_on_exactly_once(
     let server = start_server(&secured, "");
     let admin = log_in(&server, "admin", PASSWORD);
     let all = LOSSES.map(|(user, ..)| Things::start(user, &admin, &server, &Http::at(&address)));
-    let every = [CreateAs, InsertInto, Replaced, Push, Print, Inserts, Search, Events];
+    let _workers = LOSSES.map(|(user, ..)| start_letters(&secured, &admin, user));
+    let every = [CreateAs, InsertInto, Replaced, Push, Print, Inserts, Search, Events, Letters];
     all.iter().for_each(|things| things.offer(&admin, broker, "before"));
     all.iter().for_each(|things| eventually((things.user, every.to_vec()), || (things.user, things.having(&admin, "before"))));
 
     LOSSES.iter().for_each(|(_, take, ..)| run(broker, take, "another-long-password"));
     for (things, (user, _, _, reason, stopped)) in all.iter().zip(LOSSES) {
-        eventually((user, stopped.to_vec()), || {
+        eventually((user, Vec::from_iter(stopped.iter().copied().filter(|thing| *thing != Letters))), || {
             // A request that inserts learns of its end with its next row.
             things.insert("probe");
             (user, things.paused(&admin, reason).into_iter().chain(things.ended()).collect())
@@ -254,6 +277,9 @@ fn each_thing_stops_with_a_right_that_it_needs_and_a_query_goes_on_exactly_once(
         things.offer(&admin, broker, "meanwhile");
     }
     for (things, (user, .., stopped)) in all.iter().zip(LOSSES) {
+        let is_stalled =
+            || broker.print(&["group", "describe", user]).contains(&format!("User:{user} has set up the dead letters"));
+        eventually((user, stopped.contains(&Letters)), || (user, is_stalled()));
         let others = Vec::from_iter(every.into_iter().filter(|thing| !stopped.contains(thing)));
         eventually((user, others), || (user, things.having(&admin, "meanwhile")));
     }
@@ -283,6 +309,7 @@ fn each_thing_stops_with_a_right_that_it_needs_and_a_query_goes_on_exactly_once(
 
     LOSSES.iter().for_each(|(_, _, give, ..)| run(broker, give, PASSWORD));
     for things in &all {
+        eventually((things.user, whole.clone()), || (things.user, things.written(&admin, "letters")));
         for (_, result, id) in &things.queries {
             eventually((id, whole.clone()), || (id, things.written(&admin, result)));
         }
