@@ -21,6 +21,8 @@ fn a_stalled_queue_says_why_until_it_is_repaired() {
     assert!(cause.contains("Raise max.message.bytes"), "{cause}");
     let described = run("group describe workers");
     assert!(described.contains("WHY DEAD LETTERS WAIT") && described.contains(cause), "{described}");
+    let refusal = broker.sentence(&["topic", "delete-records", "jobs", "--partition", "0", "--all"], 1);
+    assert!(refusal.contains("dead letters of a share group wait"), "{refusal}");
 
     run("config set --topic failed max.message.bytes=100000");
     assert_eq!(run("consume failed --from-beginning --max-messages 1 --timeout-ms 60000"), job);

@@ -369,6 +369,12 @@ fn committed_offsets(client: &mut Client, group: &Group) -> Result<Section, Fail
 fn share_offsets(client: &mut Client, name: &str) -> Result<Section, Failed> {
     let mut offsets = Section::new("partitions", &["topic", "partition", "start", "lag", "waiting", "locked", "dead"]);
     for (at, offset) in client.share_offsets(name)? {
+        if let (Some(start), None) = (offset.start, offset.lag) {
+            eprintln!(
+                "warning: {at} has no lag: it has no leader, or ends before the start {start}. In that case, the group skips new jobs \
+                 until a worker fetches or you reset it"
+            );
+        }
         let figures = [offset.start, offset.lag, offset.waiting(), offset.locked, offset.dead].map(Cell::from);
         offsets.row([at.topic.as_str().into(), at.partition.into()].into_iter().chain(figures).collect());
     }

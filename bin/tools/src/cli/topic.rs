@@ -239,7 +239,16 @@ fn expects_brokers(client: &mut Client, factor: i16) -> bool {
 }
 
 fn delete_records(client: &mut Client, name: &str, partition: i32, offset: i64) -> Result<Report, Failed> {
-    let start = client.delete_records(name, partition, offset)?;
+    let start = match client.delete_records(name, partition, offset) {
+        // The answer has no message.
+        Err(failure) if failure.is(ottla_client::protocol::ErrorCode::PolicyViolation) => {
+            return Err(Failed(format!(
+                "the broker keeps these records of topic {name} (POLICY_VIOLATION): its cleanup.policy lacks delete, or dead letters of a \
+                 share group wait for them; the leader's log names that group, and `ottla group describe` the cause"
+            )));
+        }
+        start => start?,
+    };
     let mut section = Section::new("deleted", &["topic", "partition", "log start"]);
     section.row(vec![name.into(), partition.into(), start.into()]);
     Ok(one(section))
