@@ -429,6 +429,24 @@ fn start_gateway() -> (String, Arc<Mutex<&'static str>>) {
 }
 
 #[test]
+fn the_insert_of_a_deleted_user_does_not_block_the_table_of_another() {
+    let secured = start_broker("sql-rights-departed", "");
+    create_users(&secured.broker, &["ann", "fay"]);
+    run(&secured.broker, "acl allow fay --operation all --topic ann.in", "");
+    let server = start_server(&secured, "");
+    let (ann, fay) = (log_in(&server, "ann", PASSWORD), log_in(&server, "fay", PASSWORD));
+    let stream =
+        |user| format!("CREATE STREAM {user} (k STRING KEY, n INT) WITH (KAFKA_TOPIC='{user}.in', FORMAT='JSON', PARTITIONS=1);");
+    ann.run(&(stream("ann") + "CREATE TABLE sums WITH (KAFKA_TOPIC='ann.out') AS SELECT k, SUM(n) FROM ann GROUP BY k;"));
+    let id = fay.create(&(stream("fay") + "INSERT INTO ann SELECT * FROM fay;"));
+    run(&secured.broker, "user delete fay", "");
+    let admin = log_in(&server, "admin", PASSWORD);
+    eventually("PAUSED", || admin.explain(&id)["state"].take());
+    ann.run("INSERT INTO ann VALUES ('a', 1);");
+    ann.await_rows("SELECT * FROM sums;", json!([["a", 1]]));
+}
+
+#[test]
 fn a_job_on_flink_ends_with_a_right_of_its_author() {
     let (secured, (url, job)) = (start_broker("sql-rights-flink", ""), start_gateway());
     create_users(&secured.broker, &["ann"]);

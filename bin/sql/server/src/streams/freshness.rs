@@ -16,13 +16,15 @@ pub fn await_running(
     table: &str,
     wait: Duration,
 ) -> Result<(), ApiError> {
-    let (sources, mut starting) = (sources(metastore, keeper), None);
+    let mut starting = None;
     poll_until(wait, || {
+        let sources = sources(session, metastore, keeper);
         let is_confirmed = |part: &Deployed| session.service.queries.report(part).is_confirmed;
-        starting = sources.iter().find(|deployed| !parts(deployed).iter().all(is_confirmed));
+        starting =
+            sources.iter().find(|deployed| !parts(deployed).iter().all(is_confirmed)).map(|deployed| deployed.query.id.clone());
         require_all(session, &sources, table).map(|()| starting.is_none())
     })?;
-    let Some(id) = starting.map(|deployed| &deployed.query.id) else { return Ok(()) };
+    let Some(id) = starting else { return Ok(()) };
     Err(Code::Unavailable
         .error(format!("The query {id} is still starting or restoring its state. Try again, or see EXPLAIN {id}.")))
 }
@@ -30,11 +32,14 @@ pub fn await_running(
 /// Fails if a query on which the table of `keeper` depends has failed, or waits for its author's rights. The table's rows would be
 /// wrong without a sign.
 pub fn require_running(session: &Session, metastore: &Metastore, keeper: &Deployed, table: &str) -> Result<(), ApiError> {
-    require_all(session, &sources(metastore, keeper), table)
+    require_all(session, &sources(session, metastore, keeper), table)
 }
 
-fn sources(metastore: &Metastore, keeper: &Deployed) -> Vec<Deployed> {
-    [keeper.clone()].into_iter().chain(metastore.upstream(keeper.inputs())).collect()
+/// An `INSERT INTO` whose author has lost a right is like any producer that has lost one. It causes only a warning.
+fn sources(session: &Session, metastore: &Metastore, keeper: &Deployed) -> Vec<Deployed> {
+    let counts =
+        |deployed: &Deployed| deployed.query.creates.is_some() || session.service.queries.rights.pause(deployed).is_none();
+    [keeper.clone()].into_iter().chain(metastore.upstream(keeper.inputs())).filter(counts).collect()
 }
 
 fn require_all(session: &Session, sources: &[Deployed], table: &str) -> Result<(), ApiError> {
@@ -62,7 +67,10 @@ fn parts(deployed: &Deployed) -> Vec<Deployed> {
 fn failure(session: &Session, deployed: &Deployed) -> Option<String> {
     parts(deployed).iter().find_map(|part| {
         let report = session.service.queries.report(part);
-        let cause = session.readable_error(deployed, &report.pause.as_ref().or(report.error.as_ref())?.0);
+        let cause = match &report.pause {
+            Some((reason, _)) => reason.as_str(),
+            None => session.readable_error(deployed, &report.error.as_ref()?.0),
+        };
         Some(format!("The query {} is in the state {}: {cause}", deployed.query.id, report.state(deployed)))
     })
 }
