@@ -77,3 +77,20 @@ fn a_service_whose_command_topic_is_deleted_begins_without_its_old_state() {
     eventually(json!([]), || api.ksql("SHOW STREAMS;").json()[0]["streams"].clone());
     count_only(2);
 }
+
+#[test]
+fn a_query_has_the_rules_of_the_previous_release_until_the_upgrade_is_finalized() {
+    let broker = crate::golden_folders::start("sql-unfinalized", 5);
+    let server = Server::start(&broker, "first", &[]);
+    let (api, errors) = (&server.api, "CREATE STREAM errors AS SELECT cause FROM ksql_processing_log;");
+    let years = |name| api.run(&format!("CREATE STREAM {name} AS SELECT gate, PARSE_DATE('99', 'yy') AS d FROM taps;"));
+    api.run(TAPS);
+    refused(&api.ksql(errors), 40001, "ottla cluster finalize");
+    assert!(years("early")["warnings"].to_string().contains("ottla cluster finalize"));
+    broker.print(&["cluster", "finalize"]);
+    eventually(200, || api.ksql(errors).status);
+    assert_eq!(years("late")["warnings"], json!([]));
+    api.tap("a", 1);
+    api.await_rows("SELECT d FROM early;", json!([["2099-01-01"]]));
+    api.await_rows("SELECT d FROM late;", json!([["1999-01-01"]]));
+}

@@ -8,8 +8,8 @@
 //!   "schemas": { SUBJECT: [[COLUMN, SQL TYPE]] } }
 //! ```
 //!
-//! Version 2 has the same form. A command that reads the built-in stream also has `"built_in": "CREATE SOURCE STREAM …;"`. A command
-//! gets the lowest version that has its meaning, so an older server refuses only those that it would get wrong.
+//! Version 2 has the same form. A command that reads the built-in stream also has `"built_in": "CREATE SOURCE STREAM …;"`. The module
+//! `statement::version` chooses the version.
 //!
 //! The version also fixes the plan of the statement and the layout of its state. A build that changes either of them must do so
 //! only for a higher version. A replay must not refuse a statement that an earlier build has accepted.
@@ -32,6 +32,12 @@ pub trait Facts {
 
     /// The schema registry.
     fn registry(&self) -> &dyn Registry;
+
+    /// Whether a command may have version 2. It may not while the cluster can go back to a release that reads only version 1.
+    #[doc(hidden)]
+    fn allows_version_2(&mut self) -> Result<bool, String> {
+        Ok(true)
+    }
 }
 
 /// The size of a topic.
@@ -98,12 +104,14 @@ impl<'a> Resolver<'a> {
         self.cluster.is_some()
     }
 
-    /// Whether the statement has the rules of version 2. A new command then gets that version, so ask only where they matter.
-    pub fn adopt_version_2(&mut self) -> bool {
-        if self.is_live() {
+    /// Gives a new command version 2 if the cluster allows it. Returns whether the command has that version.
+    pub fn adopt_version_2(&mut self) -> Result<bool, Error> {
+        if let Some(cluster) = self.cluster.as_mut().filter(|_| self.command.version < 2)
+            && cluster.allows_version_2().map_err(|reason| Error::new(reason).with_hint("Check the brokers."))?
+        {
             self.command.version = 2;
         }
-        self.command.version >= 2
+        Ok(self.command.version >= 2)
     }
 
     /// The registry, except in a replay.

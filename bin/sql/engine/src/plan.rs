@@ -40,8 +40,8 @@ pub struct Plan {
 pub(crate) struct Rules {
     /// The rows of a key share their windows, even if they stay in several tasks.
     pub unites_partitions: bool,
-    /// The keys and arguments of an aggregate over a table have the results of version 1, so an old row leaves the group that it is in.
-    pub keeps_old_results: bool,
+    /// Its functions, JSON and timestamp columns have the results of version 1.
+    pub is_version_1: bool,
 }
 
 /// A deliberate bug that the simulation must find. Without the feature `mutants`, no program can switch it on.
@@ -353,14 +353,16 @@ impl Operator {
     }
 
     /// All its expressions, also the arguments of its calls.
-    pub(crate) fn expressions(&self) -> Vec<&Expr> {
+    pub(crate) fn expressions_mut(&mut self) -> Vec<&mut Expr> {
         match self {
             Self::Source { .. } => Vec::new(),
             Self::Filter { predicate } => vec![predicate],
-            Self::Rekey { key: list, .. } | Self::Project { expressions: list } => list.iter().collect(),
-            Self::FlatMap { calls } => calls.iter().flat_map(|call| &call.arguments).collect(),
-            Self::Aggregate(it) => it.group_by.iter().chain(it.calls.iter().flat_map(|call| &call.arguments)).collect(),
-            Self::Join(join) => vec![&join.left_key, &join.right_key],
+            Self::Rekey { key: list, .. } | Self::Project { expressions: list } => list.iter_mut().collect(),
+            Self::FlatMap { calls } => calls.iter_mut().flat_map(|call| &mut call.arguments).collect(),
+            Self::Aggregate(it) => {
+                it.group_by.iter_mut().chain(it.calls.iter_mut().flat_map(|call| &mut call.arguments)).collect()
+            }
+            Self::Join(join) => vec![&mut join.left_key, &mut join.right_key],
         }
     }
 

@@ -16,6 +16,7 @@ pub struct Reader {
     whole: SqlType,
     columns: usize,
     is_bare: bool,
+    is_version_1: bool,
 }
 
 enum Method {
@@ -47,7 +48,7 @@ impl Reader {
                 None => Method::Ignore,
             },
         };
-        Ok(Reader { method, format: encoding.format, whole, columns: columns.len(), is_bare })
+        Ok(Reader { method, format: encoding.format, whole, columns: columns.len(), is_bare, is_version_1: false })
     }
 
     /// Lets the reader give null for the columns that are not `used`. It still checks them, so the same records are bad.
@@ -57,6 +58,13 @@ impl Reader {
             object.keep_only(used);
         }
         self
+    }
+
+    /// Decides whether it reads JSON as version 1 of the stored commands did.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_version_1(self, is_version_1: bool) -> Reader {
+        Reader { is_version_1, ..self }
     }
 
     /// Appends a value for each column. If the bytes mean null, it gives false. Then, and after an error, `row` is as before.
@@ -75,7 +83,15 @@ impl Reader {
         // The format JSON can read the records of JSON_SR too.
         let text =
             || json::text_of(if format == Format::JsonSr || json::has_schema_id(bytes) { frame::split(bytes)?.1 } else { bytes });
+        let text_of_version_1 = || {
+            let json = if format == Format::JsonSr || bytes.first() == Some(&0) { frame::split(bytes)?.1 } else { bytes };
+            let text =
+                str::from_utf8(json).map_err(|error| Error::Invalid(format!("The record is not JSON in UTF-8: {error}.")))?;
+            Ok::<_, Error>(text.strip_prefix('\u{feff}').unwrap_or(text))
+        };
         let whole = match &mut self.method {
+            Method::JsonObject(object) if self.is_version_1 => return object.read_version_1(text_of_version_1()?, slots),
+            Method::JsonBare(shape) if self.is_version_1 => shape.read_version_1(text_of_version_1()?)?,
             Method::Ignore => return Ok(true),
             Method::Delimited(parser) => return parser.read(bytes, slots).map(|()| true),
             Method::JsonObject(object) => return object.read(&text()?, slots),

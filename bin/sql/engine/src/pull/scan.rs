@@ -38,7 +38,7 @@ impl Scan {
             Some((Some(WindowKind::Tumbling | WindowKind::Hopping), _)) => &[],
         };
         let next_window = stores.is_empty().then(|| Key::new(operator, Store::Windows));
-        let timestamp = writer.sink.as_deref().map_or(Ok(None), TimestampReader::of)?;
+        let timestamp = writer.sink.as_deref().map_or(Ok(None), |sink| TimestampReader::of(sink, writer.rules))?;
         let mut scan = Self {
             projection: Projection::new(&writer),
             writer,

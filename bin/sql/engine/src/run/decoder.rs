@@ -41,9 +41,11 @@ impl Decoder {
             let Operator::Source { source, input, fields } = operator else { continue };
             let reader = |part| {
                 let (encoding, columns) = source.part(part);
-                Reader::new(part, encoding, columns, registry.clone()).map_err(|error| Failure::of_format(error, Failure::Fatal))
+                Reader::new(part, encoding, columns, registry.clone())
+                    .map(|reader| reader.with_version_1(plan.rules.is_version_1))
+                    .map_err(|error| Failure::of_format(error, Failure::Fatal))
             };
-            let timestamp = TimestampReader::of(source)?;
+            let timestamp = TimestampReader::of(source, plan.rules)?;
             let is_used = |field| fields.contains(&field) || timestamp.as_ref().is_some_and(|time| time.field == field);
             let used: Vec<_> = (0..source.value.len()).map(SourceField::Value).map(is_used).collect();
             let consumer = plan.steps.iter().find(|next| next.inputs.contains(&step)).map(|next| &next.operator);

@@ -59,14 +59,9 @@ pub struct Grouper {
 
 impl Grouper {
     pub fn new(plan: &Plan, step: usize, aggregate: &Aggregate) -> Self {
-        let mut aggregate = aggregate.clone();
-        if plan.rules.keeps_old_results {
-            let arguments = aggregate.calls.iter_mut().flat_map(|call| &mut call.arguments);
-            aggregate.group_by.iter_mut().chain(arguments).for_each(Expr::use_version_1);
-        }
         Self {
             operator: plan.operator_number(step),
-            aggregate,
+            aggregate: aggregate.clone(),
             key: plan.steps[step].key.clone(),
             having: plan.steps[step + 1].operator.predicate().cloned(),
             is_materialized: plan.is_materialized,

@@ -37,7 +37,7 @@ impl Sink {
         Ok(Self {
             plan: plan.clone(),
             encoder: plan.sink.as_ref().map(|sink| Encoder::new(sink, registry)).transpose()?,
-            timestamp: plan.sink.as_deref().map_or(Ok(None), TimestampReader::of)?,
+            timestamp: plan.sink.as_deref().map_or(Ok(None), |sink| TimestampReader::of(sink, plan.rules))?,
             projection: Projection::new(plan),
             table: ResultTable::new(plan),
             stores_rows: is_plain_table && plan.is_materialized,

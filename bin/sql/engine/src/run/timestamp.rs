@@ -4,6 +4,7 @@ use ottla_sql_language::time::DatePattern;
 
 use super::row::Row;
 use crate::failure::Failure;
+use crate::plan::Rules;
 use crate::source::{Source, SourceField};
 
 #[derive(Debug)]
@@ -14,9 +15,13 @@ pub struct TimestampReader {
 }
 
 impl TimestampReader {
-    pub fn of(source: &Source) -> Result<Option<Self>, Failure> {
+    pub fn of(source: &Source, rules: Rules) -> Result<Option<Self>, Failure> {
         let Some(timestamp) = &source.timestamp else { return Ok(None) };
-        let pattern = timestamp.format.as_deref().map(DatePattern::new).transpose();
+        let pattern = timestamp
+            .format
+            .as_deref()
+            .map(if rules.is_version_1 { DatePattern::of_version_1 } else { DatePattern::new })
+            .transpose();
         let pattern = pattern.map_err(|failure| Failure::Fatal(failure.to_string()))?;
         let found = source.fields().into_iter().find(|(_, column)| column.name == timestamp.column);
         Ok(found.map(|(field, column)| Self { field, name: column.name, pattern }))

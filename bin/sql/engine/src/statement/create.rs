@@ -30,20 +30,22 @@ impl Planner<'_, '_> {
             return if create.if_not_exists { Ok(Planned::Nothing(error.message)) } else { Err(error) };
         }
         let with = With::new(&create.properties, &[CREATE_PROPERTIES, &["WINDOW_TYPE", "WINDOW_SIZE"]].concat(), name.position)?;
-        self.note_timestamp_format(&with);
+        self.check_timestamp_format(&with)?;
         let mut source = self.declared_source(create, &with)?;
         let topic = self.topic(&mut source, &with, None)?;
         if let Some(existing) = &existing {
             replace::check_source(name, existing, &source)?;
         }
+        let source = Arc::new(source);
+        let mut plan = (create.is_source && *kind == SourceKind::Table).then(|| Plan::materialize(&source));
+        plan.iter_mut().try_for_each(|plan| self.settle_rules(plan, None))?;
         let message = if *kind == SourceKind::Stream { "Stream created" } else { "Table created" };
         let mut change = self.change(format!("{}/`{name}`/create", noun(*kind)), message.into());
         change.register_schemas = self.schemas(&source, &with, Origin::Producers)?;
         change.create_topics.extend(topic);
         change.reads.push(source.topic.clone());
-        let source = Arc::new(source);
-        if create.is_source && *kind == SourceKind::Table {
-            change.start(self.new_query("CST", Some(name), Plan::materialize(&source)));
+        if let Some(plan) = plan {
+            change.start(self.new_query("CST", Some(name), plan));
         }
         change.edit = Some(Edit::PutSource(source));
         Ok(change.into())

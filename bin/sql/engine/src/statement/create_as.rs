@@ -26,11 +26,9 @@ impl Planner<'_, '_> {
             return if create.if_not_exists { Ok(Planned::Nothing(error.message)) } else { Err(error) };
         }
         let with = With::new(&create.properties, CREATE_PROPERTIES, name.position)?;
-        self.note_timestamp_format(&with);
+        self.check_timestamp_format(&with)?;
         let mut plan = self.select(&create.query, Purpose::Create)?;
-        if let Some(running) = self.catalog.creator(name) {
-            plan.rules = running.plan.rules;
-        }
+        self.settle_rules(&mut plan, Some(name.as_str()))?;
         let result = plan.result().kind;
         if result != *kind {
             return Err(name.error(format!("The query gives a {}.", noun(result))).with_hint(format!("Write CREATE {result}.")));
@@ -62,6 +60,7 @@ impl Planner<'_, '_> {
         let sink = self.current_source(name)?;
         check_writable(&sink).map_err(|error| error.or_at(name.position))?;
         let mut plan = self.select(&insert.query, Purpose::Insert(&sink))?;
+        self.settle_rules(&mut plan, None)?;
         check_fit(name, &plan, &sink)?;
         plan.sink = Some(sink);
         self.check_feedback(name, &plan)?;

@@ -23,7 +23,7 @@ pub use change::{Change, NewSchema, NewTopic, Planned};
 use crate::catalog::{Applied, Catalog};
 use crate::command::{Command, Facts, Properties, Resolver};
 use crate::insert::Insert;
-use crate::plan::Plan;
+use crate::plan::{Plan, Rules};
 use crate::pull::Pull;
 use crate::select::{self, Purpose};
 use queries::Control;
@@ -123,7 +123,7 @@ impl Planner<'_, '_> {
         }
         let mut plan = select::plan(self.catalog, self.properties(), query, sources, purpose)?;
         plan.steps.iter().try_for_each(|step| self.check_fields(step.key.iter().chain(&step.columns)))?;
-        plan.rules = self.rules(&plan);
+        plan.rules = Rules::newest(&plan);
         Ok(plan)
     }
 

@@ -22,7 +22,6 @@ impl Planner<'_, '_> {
         let mut source = self.catalog.find_source(name)?.clone();
         if self.catalog.is_built_in(name) {
             self.resolver.command.built_in = Some(source.statement.clone());
-            self.resolver.adopt_version_2();
             return Ok(source);
         }
         let Some(facts) = self.resolver.topic(&source.topic)? else {

@@ -88,7 +88,7 @@ fn a_stored_query_counts_each_partition_apart_and_a_replacement_keeps_the_rules_
         let replacement = statement.replace("CREATE", "CREATE OR REPLACE").replace("GROUP BY", "WHERE bike <> 'z' GROUP BY");
         let (mut old, mut new) = (World::with_partitions(2, ""), World::with_partitions(2, &statement));
         old.run_version_1(&statement);
-        assert_eq!((new.version(), World::new(&statement).version()), (2, 1));
+        assert_eq!((new.version(), old.version()), (2, 1));
         for (world, expected) in [(&mut old, ["1", "1", "2"]), (&mut new, ["1", "2", "3"])] {
             let mut found = counts(world, &["0 a @1", "1 a @2"]).0;
             world.run(&replacement);

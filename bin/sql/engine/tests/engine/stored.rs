@@ -136,21 +136,63 @@ fn a_stored_aggregate_over_a_table_takes_a_row_out_of_the_group_that_version_1_c
 }
 
 #[test]
-fn only_a_command_that_version_1_would_refuse_or_get_wrong_has_version_2() {
+fn a_stored_query_keeps_the_functions_and_the_readers_of_version_1() {
+    let source = "CREATE STREAM s (k STRING KEY, a STRING, t STRING) WITH (KAFKA_TOPIC='fares', VALUE_FORMAT='JSON'#);";
+    let (plain, timed) = (source.replace('#', ""), source.replace('#', ", TIMESTAMP='t', TIMESTAMP_FORMAT='MMMM'"));
+    for (source, column, value, old, new) in [
+        (&plain, "FORMAT_TIMESTAMP(FROM_UNIXTIME(0), 'z')", "{}", "UTC", "GMT"),
+        (&plain, "CAST(LEN(a) AS STRING)", r#"{"a":{"b":"\u00e9"}}"#, "14", "9"),
+        (&plain, "LCASE(a)", r#"{"a":[1e3]}"#, "[1e3]", "[1e+3]"),
+        (&plain, "a", r#"{"a":null,"a":"new","a":"paid"}"#, "new", "paid"),
+        (&plain, "a", r#"{"a":"x","A":"y","a":"z"}"#, "y", "y"),
+        (&plain, "a", r#"{"a":"x"},"#, "", "x"),
+        (&timed, "a", r#"{"a":"x","t":"Sep"}"#, "", "x"),
+    ] {
+        let statement = format!("CREATE TABLE o AS SELECT {column} AS c, COUNT(*) FROM s GROUP BY {column}");
+        let mut stored = World::new(source);
+        stored.run_version_1(&statement).run(&statement.replace("CREATE", "CREATE OR REPLACE"));
+        assert_eq!(stored.version(), 1);
+        for (mut world, expected) in [(stored, old), (World::new(&format!("{source} {statement}")), new)] {
+            let results = world.send_all([format!("fares k {value} @1")]);
+            assert_eq!((results.is_ok(), world.pull("SELECT c FROM o")), (!expected.is_empty(), expected.into()), "{value}");
+        }
+    }
+}
+
+#[test]
+fn a_replacement_without_state_gets_the_corrected_results() {
+    let statement = "CREATE OR REPLACE STREAM o AS SELECT bike, CAST(PARSE_DATE(dock, 'yy') AS STRING) FROM rides";
+    let mut world = World::new("");
+    world.run_version_1(statement).check("rides a 99,1 @1 => a 2099-01-01 @1").run(statement);
+    world.check("rides a 99,1 @1 => a 1999-01-01 @1");
+}
+
+#[test]
+fn version_2_waits_until_the_cluster_is_finalized() {
     let timed = "CREATE STREAM o (t STRING) WITH (KAFKA_TOPIC='rides', TIMESTAMP='t', TIMESTAMP_FORMAT='#')";
     let copy = "CREATE STREAM o WITH (TIMESTAMP='dock', TIMESTAMP_FORMAT='#') AS SELECT * FROM rides";
-    let filter = "CREATE STREAM o AS SELECT * FROM rides WHERE PARSE_TIMESTAMP(dock, '#') IS NULL";
+    let filter = "INSERT INTO fares SELECT bike, km AS cents FROM rides WHERE PARSE_TIMESTAMP(dock, '#') IS NULL";
+    let table = "CREATE SOURCE TABLE o (k STRING PRIMARY KEY, n INT) WITH (KAFKA_TOPIC='docks')";
     let log = "CREATE SOURCE STREAM log (n INT) WITH (KAFKA_TOPIC='log', FORMAT='JSON');";
-    let mut cases = vec![("CREATE STREAM o AS SELECT * FROM log".to_owned(), 2)];
-    for (pattern, version) in [("yyyy-MM-dd z", 1), ("ppH", 2), ("[g]", 2), ("v", 2), ("QQQQQ", 2)] {
-        cases.extend([timed, copy, filter].map(|statement| (statement.replace('#', pattern), version)));
+    // Each statement has its version in a finalized cluster, and whether it needs one.
+    let mut cases = vec![("CREATE STREAM o AS SELECT * FROM log".to_owned(), 2, true)];
+    cases.extend(
+        [(timed, 1), (copy, 2), (filter, 2), (table, 2)].map(|(it, version)| (it.replace('#', "yyyy z"), version, false)),
+    );
+    for pattern in ["ppH", "[g]", "v", "QQQQQ"] {
+        cases.extend([timed, copy, filter].map(|statement| (statement.replace('#', pattern), 2, true)));
     }
-    cases.push((filter.replace("PARSE_TIMESTAMP", "PARSE_DATE").replace('#', "ddd"), 2));
-    for (statement, version) in cases {
+    cases.push((filter.replace("PARSE_TIMESTAMP", "PARSE_DATE").replace('#', "ddd"), 2, true));
+    for ((statement, version, is_new), is_finalized) in cases.iter().flat_map(|case| [(case, false), (case, true)]) {
         let mut world = World::new("");
-        world.catalog = Catalog::with_built_in(log).unwrap();
+        (world.catalog, world.cluster.is_finalized) = (Catalog::with_built_in(log).unwrap(), is_finalized);
         world.changes.iter().for_each(|change| drop(world.catalog.apply(&change.command).unwrap()));
-        world.run(&statement);
-        assert_eq!(world.version(), version, "{statement}");
+        if *is_new && !is_finalized {
+            world.refuses(statement, "ottla cluster finalize");
+            world.run("SELECT PARSE_DATE('1', 'ddd') FROM log EMIT CHANGES");
+        } else {
+            world.run(statement);
+            assert_eq!(world.version(), if is_finalized { *version } else { 1 }, "{statement}");
+        }
     }
 }

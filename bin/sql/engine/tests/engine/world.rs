@@ -19,6 +19,7 @@ const SOURCES: &str = "
 pub struct Cluster {
     pub topics: BTreeMap<String, TopicFacts>,
     pub registry: Arc<dyn Registry>,
+    pub is_finalized: bool,
 }
 
 impl Facts for Cluster {
@@ -28,6 +29,10 @@ impl Facts for Cluster {
 
     fn registry(&self) -> &dyn Registry {
         &*self.registry
+    }
+
+    fn allows_version_2(&mut self) -> Result<bool, String> {
+        Ok(self.is_finalized)
     }
 }
 
@@ -84,7 +89,7 @@ impl World {
     }
 
     pub fn with_partitions(partitions: u32, script: &str) -> Self {
-        let cluster = Cluster { topics: BTreeMap::new(), registry: Arc::new(MemoryRegistry::default()) };
+        let cluster = Cluster { topics: BTreeMap::new(), registry: Arc::new(MemoryRegistry::default()), is_finalized: true };
         let properties =
             ["key", "value"].map(|part| (format!("ksql.persistence.default.format.{part}"), "DELIMITED".into())).into();
         let (catalog, changes, state, running, headers) = Default::default();

@@ -10,6 +10,7 @@ use crate::Error;
 use crate::error::excerpt;
 use ottla_sql_language::{Field, Value, quote_name};
 use serde::de::{self, DeserializeSeed, Deserializer, IgnoredAny, MapAccess, Unexpected, Visitor};
+use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -58,6 +59,11 @@ impl Object {
         Reading::first_value(text, |json, reading| parse(json, self.seed(values, reading)))
     }
 
+    /// The same, as version 1 of the stored commands did it.
+    pub fn read_version_1(&self, text: &str, values: &mut [Value]) -> Result<bool, Error> {
+        Reading::of_version_1(text, |json, reading| parse(json, self.seed(values, reading)))
+    }
+
     pub(super) fn len(&self) -> usize {
         self.slots.len()
     }
@@ -98,6 +104,23 @@ pub(super) struct Members<'a> {
 }
 
 impl Members<'_> {
+    /// In version 1, a member of exactly the field's name replaces its value, and another one only replaces null.
+    #[cold]
+    fn take_as_version_1(&mut self, name: &str, json: &str) -> Result<(), Error> {
+        let Object { slots, places, .. } = self.object;
+        let (exact, upper) = (places.get(name).copied(), places.get(&name.to_uppercase()).copied());
+        let Some(at) = exact.or(upper) else { return Ok(()) };
+        let read = |at: usize| parse(json, Seed(&slots[at].shape, self.reading));
+        let value = read(at).map_err(|error| error.within(&slots[at].name))?;
+        if exact.is_some() || self.values[at].is_null() {
+            self.values[at] = value;
+        }
+        if let Some(other) = upper.filter(|other| *other != at && self.values[*other].is_null()) {
+            self.values[other] = read(other).unwrap_or_default();
+        }
+        Ok(())
+    }
+
     /// Chooses a member for each field, and converts only those.
     #[cold]
     fn choose(self, members: &[(String, &str)]) -> Result<(), Error> {
@@ -160,8 +183,15 @@ impl<'de> Visitor<'de> for Members<'_> {
         Err(E::invalid_type(Unexpected::Other(&excerpt(text)), &self))
     }
 
-    fn visit_map<A: MapAccess<'de>>(self, mut input: A) -> Result<bool, A::Error> {
+    fn visit_map<A: MapAccess<'de>>(mut self, mut input: A) -> Result<bool, A::Error> {
         if self.reading.is_careful || !self.object.is_unambiguous {
+            if self.reading.is_version_1 {
+                self.values.fill(Value::Null);
+                while let Some((name, json)) = input.next_entry::<String, &RawValue>()? {
+                    self.take_as_version_1(&name, json.get()).map_err(pass)?;
+                }
+                return Ok(true);
+            }
             return self.choose(&Reading::distinct_members(input)?).map(|()| true).map_err(pass);
         }
         let (object, mut expected, mut seen) = (self.object, 0, Seen::default());

@@ -15,6 +15,8 @@ use std::collections::BTreeMap;
 pub(super) struct Reading {
     allowance: Allowance,
     pub is_careful: bool,
+    /// It has the results of version 1 of the stored commands.
+    pub is_version_1: bool,
     has_doubts: Cell<bool>,
 }
 
@@ -23,6 +25,17 @@ impl Reading {
     #[inline]
     pub fn first_value<T>(text: &str, mut read: impl FnMut(&str, &Reading) -> Result<T, Error>) -> Result<T, Error> {
         Self::passes(text, || ottla_sql_language::json_text::first_value(text), &mut read)
+    }
+
+    /// Reads a record as version 1 did: it has one value and nothing else.
+    pub fn of_version_1<T>(text: &str, mut read: impl FnMut(&str, &Reading) -> Result<T, Error>) -> Result<T, Error> {
+        let quick = Reading { is_version_1: true, ..Reading::default() };
+        let value = read(text, &quick)?;
+        if quick.has_doubts.get() {
+            read(text, &Reading { is_careful: true, is_version_1: true, ..Reading::default() })
+        } else {
+            Ok(value)
+        }
     }
 
     /// Reads a text that has one value and nothing else.

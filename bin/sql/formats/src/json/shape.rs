@@ -70,17 +70,22 @@ impl Shape {
         Reading::first_value(text, |json, reading| parse(json, Seed(self, reading)))
     }
 
+    /// Reads a record as version 1 of the stored commands did.
+    pub fn read_version_1(&self, text: &str) -> Result<Value, Error> {
+        Reading::of_version_1(text, |json, reading| parse(json, Seed(self, reading)))
+    }
+
     /// Reads a `BIGINT` without the detour over a double.
     fn read_exactly(&self, json: &str) -> Result<Value, Error> {
         let whole = parse_decimal(json).ok().and_then(|number| number.with_scale(0).to_i64());
         whole.map_or_else(|| parse(json, Seed(self, &Reading::default())), |number| Ok(number.into()))
     }
 
-    fn read_written(&self, json: &str) -> Result<Value, Error> {
+    fn read_written(&self, json: &str, is_version_1: bool) -> Result<Value, Error> {
         match (json.as_bytes().first(), &self.kind) {
             (Some(b'n'), _) | (Some(b'"'), Kind::Unused) => Ok(Value::Null),
-            _ if matches!(self.of, SqlType::String) => Ok(raw::text(json)?.as_ref().into()),
-            _ => scalar::from_text(&raw::text(json)?, &self.of),
+            _ if matches!(self.of, SqlType::String) => Ok(raw::text(json, is_version_1)?.as_ref().into()),
+            _ => scalar::from_text(&raw::text(json, is_version_1)?, &self.of),
         }
     }
 
@@ -125,12 +130,14 @@ impl<'de> DeserializeSeed<'de> for Seed<'_> {
     #[inline]
     fn deserialize<D: Deserializer<'de>>(self, input: D) -> Result<Value, D::Error> {
         match &self.0.kind {
-            Kind::Written | Kind::Unused => self.0.read_written(<&RawValue>::deserialize(input)?.get()).map_err(pass),
+            Kind::Written | Kind::Unused => {
+                self.0.read_written(<&RawValue>::deserialize(input)?.get(), self.1.is_version_1).map_err(pass)
+            }
             Kind::Union(object) => match Option::<&RawValue>::deserialize(input)? {
                 Some(json) => read_union(object, json.get(), self.1).map_err(pass),
                 None => Ok(Value::Null),
             },
-            Kind::Plain if self.1.is_careful && self.0.of == SqlType::Bigint => {
+            Kind::Plain if self.1.is_careful && !self.1.is_version_1 && self.0.of == SqlType::Bigint => {
                 self.0.read_exactly(<&RawValue>::deserialize(input)?.get()).map_err(pass)
             }
             _ => input.deserialize_any(self),
@@ -214,7 +221,7 @@ impl<'de> Visitor<'de> for Seed<'_> {
                 object.seed(Arc::make_mut(&mut fields), self.1).visit_map(input)?;
                 Ok(Value::Struct(fields))
             }
-            Kind::Map(entry) if self.1.is_careful => {
+            Kind::Map(entry) if self.1.is_careful && !self.1.is_version_1 => {
                 let read = |(name, json): (String, &str)| {
                     self.1.take(2)?;
                     Ok((scalar::from_text(&name, &entry.shape(0).of)?, parse(json, Seed(entry.shape(1), self.1))?))

@@ -21,7 +21,7 @@ use crate::{Context, Error, Expr, ExprKind, Failure, SqlType, Value};
 pub struct Callable {
     function: &'static Function,
     compiled: Arc<[Option<Compiled>]>,
-    pub(super) is_version_1: bool,
+    is_version_1: bool,
     /// Version 1 refused its date pattern.
     pub(super) has_new_pattern: bool,
 }
@@ -53,6 +53,19 @@ impl Callable {
         let mut literals = patterns.filter_map(|(_, argument)| argument.as_literal()?.as_str());
         let has_new_pattern = literals.any(|text| DatePattern::of_version_1(text).is_err());
         Ok(Self { function: call.function, compiled, is_version_1: false, has_new_pattern })
+    }
+
+    /// See [`version_1`].
+    pub(super) fn use_version_1(&mut self, arguments: &[Expr]) {
+        let compiled = self.compiled.iter().zip(arguments).map(|(compiled, argument)| {
+            let text = argument.as_literal()?.as_str()?;
+            match compiled.as_ref()? {
+                Compiled::Regex(regex) => Some(Compiled::Regex(regex.clone())),
+                Compiled::Pattern(_) | Compiled::DayPattern(_) => DatePattern::of_version_1(text).ok().map(Compiled::Pattern),
+                Compiled::Zone(_) => Zone::of_version_1(text).ok().map(Compiled::Zone),
+            }
+        });
+        (self.compiled, self.is_version_1) = (compiled.collect(), true);
     }
 
     /// The name, in upper case.
@@ -198,8 +211,8 @@ impl<'a> Call<'a> {
 
     pub fn pattern(&self, index: usize) -> Result<Cow<'a, DatePattern>, Failure> {
         match self.compiled.get(index) {
-            _ if self.is_version_1 => DatePattern::of_version_1(self.text(index)).map(Cow::Owned),
             Some(Some(Compiled::Pattern(pattern))) => Ok(Cow::Borrowed(pattern)),
+            _ if self.is_version_1 => DatePattern::of_version_1(self.text(index)).map(Cow::Owned),
             _ => DatePattern::new(self.text(index)).map(Cow::Owned),
         }
     }
@@ -214,8 +227,8 @@ impl<'a> Call<'a> {
     pub fn zone(&self, index: usize) -> Result<Zone, Failure> {
         match self.compiled.get(index) {
             None => Ok(Zone::UTC),
-            Some(_) if self.is_version_1 => Zone::of_version_1(self.text(index)),
             Some(Some(Compiled::Zone(zone))) => Ok(zone.clone()),
+            Some(_) if self.is_version_1 => Zone::of_version_1(self.text(index)),
             Some(_) => Zone::new(self.text(index)),
         }
     }

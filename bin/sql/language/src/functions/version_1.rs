@@ -1,7 +1,7 @@
 //! The functions whose results have changed since version 1 of the stored commands, with their results of then.
 //!
-//! An aggregate over a table computes the key and the arguments of an old row again, to take it out of its group. So a stored one
-//! must never get other results than those that are in its state. This code must not change, and nothing else uses it.
+//! A stored query has these results in its state and in its topic. Other ones would split its groups, and take a table's old row out
+//! of a group that never had it. So this code must not change.
 
 use std::collections::BTreeMap;
 
@@ -13,20 +13,7 @@ use crate::value::{bounded_array, check_bytes};
 use crate::value_text::in_java_order;
 use crate::{Expr, ExprKind, Failure, SqlType, Value, parse_decimal};
 
-/// These ask [`Call::is_version_1`] themselves, or through their pattern or zone.
-const OTHERS: &str = "CONVERT_TZ DATETOSTRING ENCODE FORMAT_DATE FORMAT_TIME PARSE_TIME PARSE_TIMESTAMP STRINGTODATE \
-                      STRINGTOTIMESTAMP TIMESTAMPTOSTRING TO_BYTES";
-
 impl Expr {
-    /// Whether it calls a function that had other results in version 1.
-    #[doc(hidden)]
-    pub fn differs_in_version_1(&self) -> bool {
-        let differs =
-            |name: &str| code(name).is_some() || name.starts_with("URL_EXTRACT_") || OTHERS.split(' ').any(|it| it == name);
-        matches!(&self.kind, ExprKind::Call { function, .. } if differs(function.name()))
-            || self.children().into_iter().any(Self::differs_in_version_1)
-    }
-
     /// Whether it has a date pattern that version 1 refused.
     #[doc(hidden)]
     pub fn is_unknown_in_version_1(&self) -> bool {
@@ -37,13 +24,14 @@ impl Expr {
     /// Gives all its functions the results of version 1.
     #[doc(hidden)]
     pub fn use_version_1(&mut self) {
-        if let ExprKind::Call { function, .. } = &mut self.kind {
-            function.is_version_1 = true;
+        if let ExprKind::Call { function, arguments } = &mut self.kind {
+            function.use_version_1(arguments);
         }
         self.children_mut().into_iter().for_each(Self::use_version_1);
     }
 }
 
+/// The other functions ask [`Call::is_version_1`] themselves, or get another pattern or zone.
 pub(super) fn code(name: &str) -> Option<Code> {
     let code: Code = match name {
         "FORMAT_TIMESTAMP" => |call| Ok(call.pattern(1)?.format(call.value(0), &call.zone(2)?)?.into()),

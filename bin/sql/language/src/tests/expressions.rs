@@ -125,7 +125,6 @@ fn results_hold_at_the_edges_of_ranges() {
 fn the_results_of_version_1_stay() {
     super::check_all(include_str!("version_1.txt"), |text| {
         let mut bound = crate::bind(&crate::parse_expression(text).unwrap(), &mut crate::Columns(&[])).unwrap();
-        assert!(bound.differs_in_version_1(), "{text}");
         bound.use_version_1();
         bound.evaluate(&[], &mut super::context()).unwrap_or_default().to_text(&bound.sql_type)
     });

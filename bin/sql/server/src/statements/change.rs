@@ -22,6 +22,9 @@ use serde_json::{Value, json};
 use slog::{info, warn};
 use std::sync::Arc;
 
+const OLD_RULES: &str = "The query has the rules of release 0.2 for dates, zones, JSON and windows. \
+                         For the corrected ones, drop it and create it again after `ottla cluster finalize`.";
+
 /// Checks the user's rights and the server's limits.
 pub fn authorize(session: &Session, catalog: &Catalog, change: &Change) -> Result<(), ApiError> {
     let dead_letters = change.applied.started.as_deref().map(deployment::dead_letter_topic).transpose()?.flatten();
@@ -110,6 +113,9 @@ pub fn execute(session: &Session, metastore: &Metastore, writer: &CommandWriter,
     }
     let mut started = applied.started.as_ref().map(|query| deployment::choose(service, metastore, query)).transpose()?;
     let mut warnings = Vec::from_iter(started.as_mut().map(|started| admit(session, started)).transpose()?.flatten());
+    if change.command.version == 1 && started.as_ref().is_some_and(|started| !started.is_on_flink()) {
+        warnings.push(OLD_RULES.to_owned());
+    }
     let mut created = Vec::new();
     create(session, change, started.as_ref(), &mut created).inspect_err(|_| undo(session, writer, &created))?;
     let deployment = started.as_ref().map(|started| (*started.deployment).clone());

@@ -5,6 +5,9 @@
 use crate::error::ApiError;
 use crate::registry::SchemaRegistry;
 use crate::user::User;
+use ottla_client::Target;
+use ottla_client::protocol::messages::api_versions::ApiVersionsRequest;
+use ottla_core::controller::LEVEL_FEATURE;
 use ottla_sql_engine::{Change, Facts, TopicFacts};
 use ottla_sql_formats::{Error, Registry, Schema};
 use std::collections::BTreeMap;
@@ -12,6 +15,8 @@ use std::sync::Arc;
 
 /// The id of a schema that only a dry run has registered.
 const ASSUMED_ID: i32 = 0;
+/// The first level of an Ottla cluster whose command topics may have commands of version 2.
+const VERSION_2_LEVEL: i16 = 6;
 
 pub struct ClusterFacts {
     user: Arc<User>,
@@ -75,6 +80,19 @@ impl Facts for ClusterFacts {
 
     fn registry(&self) -> &dyn Registry {
         &self.readable
+    }
+
+    /// Other brokers than Ottla's have no level to wait for.
+    fn allows_version_2(&mut self) -> Result<bool, String> {
+        let request = ApiVersionsRequest {
+            client_software_name: "ottla".into(),
+            client_software_version: env!("CARGO_PKG_VERSION").into(),
+        };
+        let answer = self.user.ask(|client| client.persist(|client| client.ask(Target::Any, &request)));
+        let answer = answer.map_err(|failure| self.failure.insert(failure.into()).to_string())?;
+        let level = answer.finalized_features.iter().find(|feature| feature.name == *LEVEL_FEATURE);
+        let has_levels = answer.supported_features.iter().any(|feature| feature.name == *LEVEL_FEATURE);
+        Ok(level.map_or(!has_levels, |level| level.max_version_level >= VERSION_2_LEVEL))
     }
 }
 
