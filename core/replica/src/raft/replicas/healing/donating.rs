@@ -85,7 +85,8 @@ impl Replicas {
         let wanted = &parts[parts.partition_point(|part| part.end.index <= ask.first)..];
         let from = wanted.first().map_or(0, |part| part.bytes.start);
         let near = wanted.iter().take_while(|part| part.bytes.start - from < ask.bytes as usize);
-        let whole = near.filter(|part| part.is_first_sure && !part.is_gap());
+        let has_damage = parts.iter().any(Part::is_gap);
+        let whole = near.filter(|part| part.is_first_sure && !part.is_gap() && !(has_damage && is_stray(log, part)));
         let entries: Vec<(Index, Bytes)> = whole.map(|part| (part.first.index, data.slice(part.bytes.clone()))).collect();
         let verdict = match entries.first() {
             Some((index, _)) if *index == ask.first => Verdict::Whole,
@@ -129,4 +130,12 @@ impl Replicas {
         let answer = Answer { number: ask.number, verdict, is_open: group.is_some(), is_sound, lead, donation };
         self.outbox.bulk(to, MessageKind::Repair.number(), RepairMessage::Answer(answer).encode(log_id));
     }
+}
+
+/// Whether a command stands where a term begins. Each term begins with a no-op, so a misdirected write has put the command there.
+fn is_stray(log: &ReplicaLog, part: &Part) -> bool {
+    let (index, before) = (part.first.index, Index(part.first.index.0 - 1));
+    let knows_before = log.first_index() <= index && before <= log.last_index();
+    let command = part.batch.filter(|batch| batch.is_private && !batch.is_noop() && !batch.is_filler);
+    command.is_some_and(|command| knows_before && log.term(before) < command.term)
 }
