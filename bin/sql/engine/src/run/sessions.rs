@@ -48,15 +48,16 @@ impl Processor for Sessions {
             start: touched.first().map_or(row.timestamp, |open| row.timestamp.min(open.start)),
             end: touched.last().map_or(row.timestamp, |open| row.timestamp.max(open.group.timestamp)),
         };
+        // A row that is late in another task may still have moved the time of its own.
+        if before.time() < now.time() {
+            self.pass_time(row.task, [before.time(), now.time()], &peers, turn)?;
+        }
         if row.window.end < now.time() - self.open_ms() || self.is_closed_elsewhere(&row, &peers, turn)? {
             turn.space.counters.late_rows += 1;
             return Ok(());
         }
         if touched.first().is_none_or(|open| (open.task, open.start) != (row.task, row.window.start)) {
             self.set_timer(Store::CloseTimers, &row, turn)?;
-        }
-        if before.time() < now.time() {
-            self.pass_time(row.task, [before.time(), now.time()], &peers, turn)?;
         }
         let mut group = self.merge(&row, touched, turn)?;
         self.grouper.add(&mut group, &row, now.sequence + peers.sequence, turn)?;

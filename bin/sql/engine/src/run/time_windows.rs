@@ -3,7 +3,7 @@
 //! A window is `[start, start + size)`, and closes when `stream time ≥ start + size + grace`. Keys in the state begin with the start,
 //! so the windows that close or expire together are one range. One record can do both to a window: its final row goes out first.
 //!
-//! A window belongs to the task of its first row. Rows of the same key from other partitions find it there, see [`Peers`].
+//! A window belongs to the task of its last row, which takes it from the other tasks. See [`Peers`].
 
 use std::mem::take;
 
@@ -66,7 +66,7 @@ impl TimeWindows {
         Ok(())
     }
 
-    /// The group of the row's key and window, with its place in the state. `None` if another task has closed it.
+    /// The group of the row's key and window, with its place in the row's task. `None` if another task has closed it.
     fn find(&self, row: &Row, turn: &mut Turn<'_>) -> Result<Option<(Key, Group)>, Failure> {
         let (Self { grouper, window }, start) = (self, row.window.start);
         let place = |task| self.prefix(task).number(start).columns(&row.key);
@@ -79,7 +79,12 @@ impl TimeWindows {
             turn.work += 1;
             if let Some(value) = turn.get(&other)? {
                 let group = Group::read(value, &grouper.aggregate)?;
-                return Ok((start >= window.first_open(time)).then_some((other, group)));
+                if start < window.first_open(time) {
+                    return Ok(None);
+                }
+                // The key may have left that partition, whose time then stands still.
+                turn.state.delete(&other)?;
+                return Ok(Some((own, group)));
             }
         }
         Ok(Some((own, grouper.empty())))

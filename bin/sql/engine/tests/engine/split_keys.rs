@@ -38,6 +38,21 @@ fn a_key_in_two_partitions_has_one_row_for_a_window() {
 }
 
 #[test]
+fn a_window_closes_although_its_key_has_left_an_idle_partition() {
+    for mut world in WINDOWS.into_iter().flat_map(|window| both(window, "EMIT FINAL")) {
+        assert_eq!(counts(&mut world, &["1 a @1", "0 a @2", "0 z @9000"]).0, ["2"]);
+    }
+}
+
+#[test]
+fn a_row_that_is_late_in_another_partition_still_closes_the_windows_of_its_own() {
+    for mut world in WINDOWS.into_iter().flat_map(|window| both(window, "EMIT FINAL")) {
+        let records = ["1 a @1", "0 k @9000", "0 z @20000", "1 k @9000", "1 z @90000"];
+        assert_eq!(counts(&mut world, &records), (vec!["1".into()], 1));
+    }
+}
+
+#[test]
 fn a_faster_partition_makes_no_other_key_late() {
     for mut world in WINDOWS.into_iter().flat_map(|window| both(window, "EMIT FINAL")) {
         let records = ["0 z @1", "0 a @2", "1 z @900000000", "0 a @3", "0 z @9000"];
