@@ -2,6 +2,8 @@
 //!
 //! A client that sets them in the ordinary way becomes that user. The letters would then have the rights of the super user who
 //! runs the command. Settings from Kafka or from an earlier release have no user, and get none.
+//!
+//! But the command of an earlier release also leaves out a user that exists. So with the ACLs of a backup, copies without a user wait.
 
 use crate::access::ResourceSettings;
 use crate::cluster::Cluster;
@@ -14,6 +16,9 @@ use ottla_core::protocol::ErrorCode;
 
 /// These settings move only together.
 pub(crate) const LETTER_SETTINGS: [&str; 3] = [DEAD_LETTER_TOPIC, DEAD_LETTER_COPY, DEAD_LETTER_USER];
+
+/// A user without any ACL, in the form of [`DEAD_LETTER_USER`].
+const NOBODY: &str = "5:other0:26:User:unknown-to-the-backup";
 
 impl Cluster {
     /// Adds the user to a group's settings. It is empty if the cluster hides it from this client.
@@ -28,12 +33,19 @@ impl Cluster {
         Ok(())
     }
 
-    /// Gives the groups their dead letters. Call it after the topics exist.
-    pub(crate) fn add_letters(&mut self, settings: &[ResourceSettings]) -> Result<()> {
+    /// Gives the groups their dead letters. Call it after the topics exist. With `needs_user`, copies without a user wait for one.
+    pub(crate) fn add_letters(&mut self, settings: &[ResourceSettings], needs_user: bool) -> Result<()> {
         for settings in settings {
             let group = Resource { kind: settings.kind, name: settings.name.clone() };
-            let edits = self.letter_edits(settings)?;
+            let mut edits = self.letter_edits(settings)?;
             let Some((_, topic)) = edits.first().copied() else { continue };
+            if needs_user && let [_, (_, Some("true")), (_, user @ Some(""))] = &mut edits[..] {
+                *user = Some(NOBODY);
+                let name = &settings.name;
+                warn(format!(
+                    "the backup has no user for the dead letters of group {name}; they wait until one sets {DEAD_LETTER_TOPIC}"
+                ));
+            }
             match self.client.alter_configs(&group, &edits) {
                 // The cluster may be below the level of users.
                 Err(failure) if failure.is(ErrorCode::InvalidConfig) && !settings.values.contains_key(DEAD_LETTER_USER) => {

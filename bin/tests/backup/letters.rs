@@ -41,6 +41,8 @@ fn a_restore_keeps_the_dead_letters_of_a_group_and_their_user() {
     // The previous release stored no user, and took any topic.
     let old = [(DEAD_LETTER_TOPIC, Some("typo")), (DEAD_LETTER_RESTORE, Some(""))];
     connect(&source.broker).alter_configs(&Resource { kind: Resource::GROUP, name: "old".into() }, &old).unwrap();
+    let unnamed = [(DEAD_LETTER_TOPIC, Some("failed")), (DEAD_LETTER_COPY, Some("true")), (DEAD_LETTER_RESTORE, Some(""))];
+    connect(&source.broker).alter_configs(&Resource { kind: Resource::GROUP, name: "unnamed".into() }, &unnamed).unwrap();
     create(&source.broker);
     let restored = target.tool(&restore(&place(&source.broker), ""));
     let said = String::from_utf8_lossy(&restored.stderr);
@@ -49,12 +51,18 @@ fn a_restore_keeps_the_dead_letters_of_a_group_and_their_user() {
         (settings(&target, "old"), settings(&target, "workers")),
         (vec!["typo".into()], settings(&source.broker, "workers"))
     );
+    assert!(said.contains("no user for the dead letters of group unnamed"), "{said}");
+    assert_eq!(settings(&target, "unnamed"), ["5:other0:26:User:unknown-to-the-backup", "failed", "true"]);
 
     target
         .print(&words("kafka-console-share-consumer --topic jobs --group workers --max-messages 1 --timeout-ms 60000 --reject"));
     wait_until("the stall", || target.print(&words("group describe workers")).contains("lacks READ on the topic jobs"));
     target.print(&words("acl allow alice --operation read --topic jobs"));
     assert_eq!(target.print(&words("consume failed --from-beginning --max-messages 1 --timeout-ms 60000")), "secret\n");
+
+    create(&target);
+    let one = target.tool(&restore(&place(&target), "--topic jobs --as again"));
+    assert!(String::from_utf8_lossy(&one.stderr).contains("dead letters; check those of workers"), "{one:?}");
 }
 
 #[test]

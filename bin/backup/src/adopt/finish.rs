@@ -199,7 +199,7 @@ fn copy_the_rest(clusters: &mut Clusters) -> Result<()> {
     let mut settings = or_nothing("settings of groups", source.settings())?;
     settings.retain(|settings| settings.kind != Resource::BROKER);
     target.add_settings(&settings)?;
-    target.add_letters(&settings)?;
+    target.add_letters(&settings, false)?;
     target.add_quotas(&or_nothing("quotas", source.quotas())?)
 }
 

@@ -13,7 +13,7 @@ use crate::parallel::{Threads, read_ahead};
 use crate::progress::{Progress, size, warn};
 use crate::target::{Replication, portable};
 use crate::topics::{Selection, Topic};
-use ottla_client::TopicPartition;
+use ottla_client::{Resource, TopicPartition};
 use ottla_core::ids::Offset;
 use ottla_core::record::ImportRun;
 use ottla_tools::cli::{Reach, key_and_value};
@@ -58,7 +58,7 @@ impl Restore {
         self.import(&repository, &manifest, &topics)
             .map_err(|error| format!("{error}. The topics refuse producers until a restore finishes"))?;
         // Earlier, the topic of an unfinished restore could not be deleted.
-        cluster.add_letters(&manifest.settings)?;
+        cluster.add_letters(&manifest.settings, !manifest.acls.is_empty())?;
         self.active.check("in this cluster", &cluster.set_offsets(&manifest.groups)?)?;
         cluster.add_users(&manifest.users)?;
         // Earlier, a quota would slow the import down.
@@ -79,7 +79,12 @@ impl Restore {
             }
             return Ok(manifest);
         }
-        let Manifest { time_ms, topics, mut groups, .. } = manifest;
+        let Manifest { time_ms, topics, mut groups, settings, .. } = manifest;
+        let configured = settings.iter().filter(|it| it.kind == Resource::GROUP && groups.contains_key(&it.name));
+        let configured = some_of(configured.map(|it| it.name.clone()));
+        if !configured.is_empty() {
+            warn(format!("--topic restores no settings of groups, not even for dead letters; check those of {configured}"));
+        }
         if let Some(name) = &self.new_name {
             if topics.len() != 1 {
                 return Err(format!("--as needs exactly one topic, but --topic selects {}", topics.len()).into());
