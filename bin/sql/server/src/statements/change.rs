@@ -23,7 +23,7 @@ use slog::{info, warn};
 use std::sync::Arc;
 
 const OLD_RULES: &str = "The query has the rules of release 0.2 for dates, zones, JSON and windows. \
-                         For the corrected ones, drop it and create it again after `ottla cluster finalize`.";
+                         For the corrected ones, create it after `ottla cluster finalize`.";
 
 /// Checks the user's rights and the server's limits.
 pub fn authorize(session: &Session, catalog: &Catalog, change: &Change) -> Result<(), ApiError> {
