@@ -48,7 +48,7 @@ impl Cluster {
             }
             match self.client.alter_configs(&group, &edits) {
                 // The cluster may be below the level of users.
-                Err(failure) if failure.is(ErrorCode::InvalidConfig) && !settings.values.contains_key(DEAD_LETTER_USER) => {
+                Err(failure) if failure.is(ErrorCode::InvalidConfig) && edits[2].1 == Some("") => {
                     self.client.alter_configs(&group, &edits[..2])?;
                 }
                 outcome => outcome?,
