@@ -53,6 +53,22 @@ fn a_row_that_is_late_in_another_partition_still_closes_the_windows_of_its_own()
 }
 
 #[test]
+fn each_row_of_a_split_key_is_in_one_final_row_or_late() {
+    const ROWS: u64 = 120;
+    for (seed, window) in (0..8_u64).flat_map(|seed| [(seed, WINDOWS[0]), (seed, WINDOWS[2])]) {
+        let row = |at: u64| {
+            let dice = (seed * ROWS + at + 1).pow(2).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
+            format!("{} a{} @{}", dice % 3, dice / 3 % 4, at * 400 + dice / 12 % 4000)
+        };
+        let records = Vec::from_iter((0..ROWS).map(row).chain((0..3).map(|partition| format!("{partition} z @90000"))));
+        let [mut world, _] = both(window, "EMIT FINAL");
+        let (finals, late) = counts(&mut world, &Vec::from_iter(records.iter().map(String::as_str)));
+        let counted: u64 = finals.iter().map(|count| count.parse::<u64>().unwrap()).sum();
+        assert!(counted + late == ROWS && counted > 0 && late > 0, "{window}, seed {seed}: {counted} counted, {late} late");
+    }
+}
+
+#[test]
 fn a_faster_partition_makes_no_other_key_late() {
     for mut world in WINDOWS.into_iter().flat_map(|window| both(window, "EMIT FINAL")) {
         let records = ["0 z @1", "0 a @2", "1 z @900000000", "0 a @3", "0 z @9000"];
