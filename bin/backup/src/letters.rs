@@ -19,6 +19,7 @@ pub(crate) const LETTER_SETTINGS: [&str; 3] = [DEAD_LETTER_TOPIC, DEAD_LETTER_CO
 
 /// A user without any ACL, in the form of [`DEAD_LETTER_USER`].
 const NOBODY: &str = "5:other0:26:User:unknown-to-the-backup";
+const FINALIZE: &str = "Run `ottla cluster finalize`, and then this command again";
 
 impl Cluster {
     /// Adds the user to a group's settings. It is empty if the cluster hides it from this client.
@@ -49,7 +50,7 @@ impl Cluster {
             match self.client.alter_configs(&group, &edits) {
                 // The cluster may be below the level of users.
                 Err(failure) if failure.is(ErrorCode::InvalidConfig) && edits[2].1 == Some("") => {
-                    self.client.alter_configs(&group, &edits[..2])?;
+                    self.client.alter_configs(&group, &edits[..2]).map_err(|failure| format!("{failure} {FINALIZE}"))?;
                 }
                 outcome => outcome?,
             }
