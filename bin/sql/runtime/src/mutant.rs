@@ -12,6 +12,7 @@ pub enum Mutant {
     /// Stream times stay in memory.
     StreamTimeNotStored,
     /// A window that one record closes and expires gives no final row.
+    #[cfg(feature = "mutants")]
     ExpiryBeforeFinalRow,
 }
 
