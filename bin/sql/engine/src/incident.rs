@@ -7,7 +7,7 @@ use crate::limits::INCIDENT_TEXT_BYTES_MAX;
 use crate::record::InputRecord;
 use crate::source::listed;
 
-/// What has happened to a row.
+/// The reason why a query skipped a row, or could not compute it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     /// This part of the record does not fit its columns.
@@ -42,7 +42,7 @@ pub struct Place {
 /// A skipped or failed row.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Incident {
-    /// What has happened.
+    /// The kind of the failure.
     pub kind: Kind,
     /// The record on which the query was working. A row of a table's state has none.
     pub place: Option<Place>,

@@ -83,7 +83,7 @@ impl AddAssign for Counters {
 #[derive(Default, Debug)]
 pub(crate) struct Warnings {
     lines: Vec<String>,
-    /// Those of committed transactions, and those at which the query has stopped.
+    /// The incidents of committed transactions, and the ones that stopped the query.
     pub(crate) incidents: Incidents,
     pub(crate) quotes_records: bool,
 }

@@ -16,9 +16,9 @@ pub const OFFSET_RESET: &str = "auto.offset.reset";
 pub const COMMIT_INTERVAL: &str = "commit.interval.ms";
 /// Above 0, a table gets only the last update of a key in each transaction.
 pub const CACHE_BYTES: &str = "cache.max.bytes.buffering";
-/// What runs a persistent query.
+/// The engine that runs a persistent query.
 pub const ENGINE: &str = "ottla.engine";
-/// What a query does with a record that it can't decode.
+/// A query's action for a record that it can't decode.
 pub const BAD_RECORDS: &str = "ottla.bad.records";
 /// The topic for such records.
 pub const DEAD_LETTER_TOPIC: &str = "ottla.dead.letter.topic";

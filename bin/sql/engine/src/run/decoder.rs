@@ -29,7 +29,7 @@ pub struct Decoder {
     is_joined_by_key: bool,
     /// The last record, with all columns of its value.
     decoded: Row,
-    /// What is wrong if the last record has failed.
+    /// The kind of the last record's failure, if it has failed.
     fault: Kind,
 }
 

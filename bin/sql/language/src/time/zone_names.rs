@@ -9,7 +9,7 @@ use jiff::tz::TimeZoneDatabase;
 /// Bytes of the longest name.
 const NAME_BYTES_MAX: usize = 80;
 
-/// What a name in a text stands for.
+/// The meaning of a zone's name in a text.
 pub(super) struct Meaning {
     pub region: String,
     /// Whether the name says that summer time is over.

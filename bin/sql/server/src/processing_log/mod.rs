@@ -90,7 +90,7 @@ impl ProcessingLog {
         Arc::new(metastore)
     }
 
-    /// Those of the topics on which a reader needs an ACL: all but the log's.
+    /// The topics on which a reader needs an ACL: all but the log's.
     pub fn others<'a>(&self, topics: impl IntoIterator<Item = &'a String>) -> Vec<&'a String> {
         topics.into_iter().filter(|topic| **topic != self.topic).collect()
     }
