@@ -42,6 +42,10 @@ class Process:
         return [line.split() for line in whole.split("\n") if line]
 
     def finish(self):
+        """A process that is still starting would die of the signal. It makes its file when it is ready."""
+        until = time.monotonic() + 150
+        while not os.path.exists(self.path) and self.process.poll() is None and time.monotonic() < until:
+            time.sleep(0.05)
         self.process.send_signal(signal.SIGTERM)
 
     def ended(self):

@@ -34,18 +34,20 @@ from catalogue import Missing, java_program  # noqa: E402
 
 COPIES, GROUP = "copies", "once"
 PROGRAMS = 4
+# A run goes on beyond its minutes until its faults have hit what they aim at, but not beyond this many faults.
+FAULTS_MORE_MAX = 20
 
 
 class Copier(Program):
     """A program that copies messages. Its transactional id stays the same. Counts how often it was killed with an open transaction."""
 
     def __init__(self, cluster, number, argv, protocol):
-        self.opened = 0
+        self.opened = self.earlier_lines = 0
         super().__init__(cluster, "program %d" % number, lambda path, start: argv + [cluster.bootstrap, TOPIC, COPIES, path, number, start, protocol])
 
     def has_transaction(self):
-        """Whether a transaction is open, as far as the program has told."""
-        return self.read()[0] == "began"
+        """Whether a transaction is open, as far as the program has told since its last start."""
+        return self.read()[0] == "began" and len(self.lines) > self.earlier_lines
 
     def await_transaction(self):
         """Waits a moment for the next transaction, so that the next fault hits it."""
@@ -56,6 +58,7 @@ class Copier(Program):
     def kill(self):
         super().kill()
         self.opened += self.has_transaction()
+        self.earlier_lines = len(self.lines)
 
     def transactions(self, word):
         return {int(words[1]) for words in self.lines if words[0] == word}
@@ -67,11 +70,19 @@ def copy_of(message):
     return int(offset), int(transaction), message_of(message)
 
 
+def hits(coordinators: int, programs: list[Copier]) -> tuple[int, int, int]:
+    """The killed coordinators, the programs that were killed in a transaction, and the aborted transactions. A run needs each."""
+    for program in programs:
+        program.read()
+    return coordinators, sum(program.opened for program in programs), sum(len(program.transactions("aborted")) for program in programs)
+
+
 def burn(args, dice, cluster, admin, programs, producers):
     """Injects one fault after the other. Returns how many coordinators were killed."""
-    coordinators = number = 0
+    coordinators = number = more = 0
     until = time.monotonic() + args.minutes * 60
-    while time.monotonic() < until or number < 3:
+    while time.monotonic() < until or number < 3 or (not all(hits(coordinators, programs)) and more < FAULTS_MORE_MAX):
+        more += time.monotonic() >= until
         time.sleep(dice.uniform(0.5, 3.0))
         number += 1
         # In turn: a broker with some programs, a pause, only a broker, only programs.
@@ -83,6 +94,7 @@ def burn(args, dice, cluster, admin, programs, producers):
             coordinators += is_coordinator
             if victims:
                 victims[0].await_transaction()
+                victims[0].send(signal.SIGSTOP)  # it would commit while the broker dies
             told = kill(dice, broker, victims)
         say("%3d: %s; %d messages acknowledged" % (number, told, producers.acked_count()))
         if broker:
@@ -157,7 +169,7 @@ def trial(args, dice, cluster, clients):
         source = consume(cluster.bootstrap, args.partitions)
         retry("copies", lambda: check_copied(cluster, source), seconds=90)
         for program in programs:
-            program.send(signal.SIGTERM)
+            program.processes[-1].finish()
         for program in programs:
             program.ended()
         try:
@@ -171,15 +183,15 @@ def trial(args, dice, cluster, clients):
     finally:
         for process in producers.clients + [following] + [program.processes[-1] for program in programs]:
             process.kill()
-    opened = sum(program.opened for program in programs)
     aborted = set().union(*(program.transactions("aborted") for program in programs))
     for p, found in enumerate(copies):
         findings += ["partition %d: %s" % (p, f) for f in check_partition(source[p], found, seen[p], aborted)]
     findings += errors + producers.errors + ([] if args.kafka else verify(cluster))
     report(programs, copies, seen)
-    if not coordinators or not opened or not aborted:
+    say("killed %d coordinators, and %d programs with an open transaction" % hits(coordinators, programs)[:2])
+    if not all(hits(coordinators, programs)):
         findings.append("this run proves too little: it killed %d coordinators and %d programs with an open transaction, and %d transactions were "
-                        "aborted; take another seed" % (coordinators, opened, len(aborted)))
+                        "aborted" % hits(coordinators, programs))
     if sum(map(len, source)) < 1000:
         findings.append("this run proves too little: there were only %d messages" % sum(map(len, source)))
     if findings:
