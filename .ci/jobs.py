@@ -4,6 +4,7 @@
 """
 import dataclasses
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -14,6 +15,9 @@ HERE = Path(__file__).resolve().parent
 LOGS = Path(os.environ["CI_TARGET"], "ci")
 KEEPER = [sys.executable, str(HERE / "keeper.py")]
 INSTALLS = "installs"
+# The lanes in Python, the tests of Rust, and its compiler.
+FAILURE = re.compile(r"FAILED: |failures:$|error(\[E\d+\])?: (?!test failed|could not compile|\d+ targets? failed)")
+CAUSE_CHARACTERS_MAX = 900
 
 
 @dataclasses.dataclass
@@ -87,6 +91,12 @@ class Job:
         else:
             self.result = "FAILED (it ended without a result)"
         return True
+
+    def cause(self) -> str:
+        """One line for a reader who gets only the table: the log from the last line that tells of a failure."""
+        lines = self.log.read_text(errors="replace").splitlines()
+        first = max((at for at, line in enumerate(lines) if FAILURE.match(line)), default=max(0, len(lines) - 3))
+        return " | ".join(line.strip() for line in lines[first:] if line.strip())[:CAUSE_CHARACTERS_MAX]
 
     def print_news(self) -> None:
         with self.log.open("rb") as log:

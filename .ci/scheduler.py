@@ -104,6 +104,9 @@ class Run:
             # machine_speed.py reads the line of a single lane.
             more = f"{job.cpu_seconds:5.0f} s of CPU  from {start:4.0f} s  " if len(self.jobs) > 1 else ""
             say(f"{name:12} {job.seconds:5.0f} s  {more}{job.result}")
+        for job in self.jobs:
+            if job.has_failed and job.pid and len(self.jobs) > 1:
+                say(f"{job.name}: {job.cause()}")
         failed = " ".join(job.name for job in self.jobs if job.kind == "lane" and job.has_failed)
         seconds, cpu_seconds = time.monotonic() - self.began, sum(job.cpu_seconds for job in self.jobs)
         say(f"{'total':12} {seconds:5.0f} s  {cpu_seconds:5.0f} s of CPU  {f'FAILED: {failed}' if failed else 'no lane failed'}")
