@@ -21,11 +21,8 @@ pub const PARTITIONS_MAX: u32 = 10_000;
 /// Hopping windows that contain one record. A day that advances by ten seconds has 8,640.
 pub const WINDOWS_PER_RECORD_MAX: i64 = 10_000;
 
-/// Stream time for which a partition keeps a closed window for a slower one, which may have rows of the same key.
-pub(crate) const PEER_LAG_MS_MAX: i64 = 3_600_000;
-
-/// The same limit in advances of the window, or in gaps of a session. The lower one counts.
-pub(crate) const PEER_LAG_WINDOWS_MAX: i64 = 100;
+/// Runs of windows, or sessions, that a partition remembers of a key for slower partitions. Older ones join across their pauses.
+pub(crate) const TRACE_RUNS_MAX: usize = 8;
 
 /// Entries that an operator reads from its state at a time.
 pub const PAGE_ENTRIES_MAX: usize = 256;

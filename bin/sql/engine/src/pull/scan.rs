@@ -64,13 +64,7 @@ impl Scan {
         let mut rows = Vec::new();
         for (key, value) in Page::read(state, &mut self.ranges, PAGE_ENTRIES_MAX)?.entries() {
             match self.writer.aggregate() {
-                Some((_, aggregate)) => {
-                    if let Some(row) = self.group_row(aggregate, key, Cursor(value))?
-                        && (key[1] != Store::ClosedSessions as u8 || row.window.end >= self.first_retained(row.task, state)?)
-                    {
-                        rows.push(row);
-                    }
-                }
+                Some((_, aggregate)) => rows.extend(self.group_row(aggregate, key, Cursor(value))?),
                 None => rows.push(self.stored_row(Key::fields(key), Cursor(value))?),
             }
         }
@@ -101,9 +95,8 @@ impl Scan {
         let Some(mut fields) = page.entries().next().map(|(key, _)| Key::fields(key)) else { return Ok(None) };
         let (task, start): (u32, i64) = (fields.narrow()?, fields.number()?);
         let prefix = store.number(task);
-        let first = self.first_retained(task, state)?.max(*self.lookup.starts.start());
-        if start < first {
-            return Ok(Some(prefix.number(first)));
+        if start < *self.lookup.starts.start() {
+            return Ok(Some(prefix.number(*self.lookup.starts.start())));
         }
         let awaits_final_row = match self.writer.aggregate().and_then(|(_, it)| it.window.filter(|_| it.emit_final)) {
             Some(window) => start >= window.first_open(Clock::load(state, self.operator, task)?.time()),
@@ -115,14 +108,6 @@ impl Scan {
         let window = prefix.number(start);
         self.add_ranges(window.clone());
         Ok(Some(window.extensions().end))
-    }
-
-    /// The lowest start of a window, or end of a session, within the retention. A task may keep older ones for its peers.
-    fn first_retained(&self, task: u32, state: &mut dyn StateRead) -> Result<i64, Failure> {
-        let window = self.writer.aggregate().and_then(|(_, it)| it.window).filter(|_| self.writer.rules.unites_partitions);
-        let Some(window) = window else { return Ok(i64::MIN) };
-        let time = Clock::load(state, self.operator, task)?.time();
-        Ok(if window.kind == WindowKind::Session { time - window.retention_ms } else { window.first_retained(time) })
     }
 
     fn stored_row(&self, mut fields: Cursor<'_>, mut value: Cursor<'_>) -> Result<Row, Failure> {
@@ -142,17 +127,17 @@ impl Scan {
             return Ok(None);
         }
         let (mut fields, columns) = (Key::fields(key), &self.writer.result().key);
-        let (task, key, window) = match aggregate.window {
-            None => (0, fields.key(columns)?, Bounds::default()),
+        let (key, window) = match aggregate.window {
+            None => (fields.key(columns)?, Bounds::default()),
             Some(window) if window.kind == WindowKind::Session => {
-                let (key, task, start) = (fields.key(columns)?, fields.narrow()?, fields.number()?.saturating_abs());
-                (task, key, Bounds { start, end: group.timestamp })
+                let (key, _task, start) = (fields.key(columns)?, fields.number()?, fields.number()?.saturating_abs());
+                (key, Bounds { start, end: group.timestamp })
             }
             Some(window) => {
-                let (task, start, key) = (fields.narrow()?, fields.number()?, fields.key(columns)?);
-                (task, key, Bounds::of_size(start, window.size_ms))
+                let (_task, start, key) = (fields.number()?, fields.number()?, fields.key(columns)?);
+                (key, Bounds::of_size(start, window.size_ms))
             }
         };
-        Ok(Some(group.result(aggregate, Row { task, key, window, ..Row::default() })))
+        Ok(Some(group.result(aggregate, Row { key, window, ..Row::default() })))
     }
 }

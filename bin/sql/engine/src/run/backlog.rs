@@ -50,6 +50,8 @@ pub enum Action {
     Delete = 3,
     /// The row leaves the operator.
     Emit = 4,
+    /// All tasks have passed the timers in the ranges.
+    Forget = 5,
 }
 
 impl Job {
@@ -69,7 +71,7 @@ impl Job {
     }
 
     fn read(cursor: &mut Cursor<'_>) -> Result<Self, Failure> {
-        let actions = [Action::Accept, Action::Expand, Action::Close, Action::Delete, Action::Emit];
+        let actions = [Action::Accept, Action::Expand, Action::Close, Action::Delete, Action::Emit, Action::Forget];
         Ok(Self {
             operator: cursor.byte()?,
             action: *actions.get(usize::from(cursor.byte()?)).ok_or_else(Failure::damaged_state)?,

@@ -38,9 +38,13 @@ impl Clock {
     /// Notes a row. Returns the clock before and after it.
     pub fn advance(&mut self, side: Side, timestamp: i64) -> (Self, Self) {
         let before = *self;
-        self.times[side as usize] = self.time_of(side).max(timestamp);
+        self.raise(side, timestamp);
         self.sequence += 1;
         (before, *self)
+    }
+
+    pub fn raise(&mut self, side: Side, time: i64) {
+        self.times[side as usize] = self.time_of(side).max(time);
     }
 }
 

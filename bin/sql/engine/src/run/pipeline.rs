@@ -108,7 +108,7 @@ impl Pipeline {
         turn.space.step = step - usize::from(self.plan.steps[step].operator.predicate().is_some());
         match job.action {
             Action::Accept => processor.accept(job.side, job.row, turn)?,
-            Action::Expand | Action::Close => processor.resume(job, turn)?,
+            Action::Expand | Action::Close | Action::Forget => processor.resume(job, turn)?,
             Action::Delete => delete(job, turn)?,
             Action::Emit => turn.emit(job.row),
         }

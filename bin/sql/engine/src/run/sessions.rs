@@ -36,9 +36,9 @@ impl Processor for Sessions {
     fn accept(&self, side: Side, row: Row, turn: &mut Turn<'_>) -> Result<(), Failure> {
         let Some(mut row) = self.grouper.assign(row, turn) else { return Ok(()) };
         let (before, now) = turn.clock(self.grouper.operator, row.task)?.advance(side, row.timestamp);
-        let peers = Peers::of(&self.grouper, row.task, turn)?;
+        let peers = Peers::of(&self.grouper, &self.window, turn);
         let mut touched = self.touched(&row, row.task, turn)?;
-        if peers.exist() {
+        if peers.is_some() {
             for task in self.other_tasks(&row, turn)? {
                 touched.extend(self.touched(&row, task, turn)?);
             }
@@ -50,9 +50,11 @@ impl Processor for Sessions {
         };
         // A row that is late in another task may still have moved the time of its own.
         if before.time() < now.time() {
-            self.pass_time(row.task, [before.time(), now.time()], &peers, turn)?;
+            self.pass_time(row.task, before.time(), now.time(), turn);
         }
-        if row.window.end < now.time() - self.open_ms() || self.is_closed_elsewhere(&row, &peers, turn)? {
+        let shared = peers.map_or(Ok(now), |peers| peers.advance(row.timestamp, turn))?;
+        let is_late_at = |time| row.window.end < time - self.open_ms();
+        if is_late_at(now.time()) || (is_late_at(shared.time()) && self.is_closed_elsewhere(&row, turn)?) {
             turn.space.counters.late_rows += 1;
             return Ok(());
         }
@@ -60,12 +62,15 @@ impl Processor for Sessions {
             self.set_timer(Store::CloseTimers, &row, turn)?;
         }
         let mut group = self.merge(&row, touched, turn)?;
-        self.grouper.add(&mut group, &row, now.sequence + peers.sequence, turn)?;
+        self.grouper.add(&mut group, &row, shared.sequence, turn)?;
         self.grouper.save(&self.open_key(&row.key, row.task, row.window.start), group, row, turn)
     }
 
     /// Fires one timer, since it may move to a place before the next one.
     fn resume(&self, mut job: Job, turn: &mut Turn<'_>) -> Result<(), Failure> {
+        if job.action == Action::Forget {
+            return Peers::of(&self.grouper, &self.window, turn).ok_or_else(Failure::damaged_state)?.forget(job, turn);
+        }
         for (timer, _) in turn.page(&mut job.ranges, 1)?.entries() {
             turn.state.delete(timer)?;
             let mut fields = Key::fields(timer);
@@ -118,21 +123,14 @@ impl Sessions {
     }
 
     /// Whether the row is within a gap of a session that another task has closed, and is late there.
-    fn is_closed_elsewhere(&self, row: &Row, peers: &Peers, turn: &mut Turn<'_>) -> Result<bool, Failure> {
-        let (gap_ms, mut is_near) = (self.window.size_ms, Ok(false));
-        for (task, _) in peers.times.iter().filter(|(_, time)| row.window.end < time - self.open_ms()) {
-            let prefix = self.prefix(Store::ClosedSessions, &row.key, *task);
-            let (length, range) = (prefix.len(), prefix.span(0..row.timestamp.saturating_add(gap_ms).saturating_add(1)));
-            turn.state.scan(&range.start, &range.end, &mut |key, _| {
-                let mut bounds = Cursor(&key[length..]);
-                is_near = bounds.number().and_then(|_| bounds.number()).map(|end| end >= row.timestamp - gap_ms);
-                matches!(is_near, Ok(false))
-            })?;
-            if !matches!(is_near, Ok(false)) {
-                break;
+    fn is_closed_elsewhere(&self, row: &Row, turn: &mut Turn<'_>) -> Result<bool, Failure> {
+        let Some(peers) = Peers::of(&self.grouper, &self.window, turn) else { return Ok(false) };
+        for trace in peers.traces(&row.key, turn)?.iter().filter(|trace| trace.is_near(row.timestamp, self.window.size_ms)) {
+            if row.window.end < turn.clock(self.grouper.operator, trace.task)?.time() - self.open_ms() {
+                return Ok(true);
             }
         }
-        is_near
+        Ok(false)
     }
 
     /// Retracts the sessions that the row's session replaces, and returns their combined state.
@@ -161,16 +159,12 @@ impl Sessions {
         Ok(merged.unwrap_or_else(|| self.grouper.empty()))
     }
 
-    fn pass_time(&self, task: u32, times: [i64; 2], peers: &Peers, turn: &mut Turn<'_>) -> Result<(), Failure> {
+    fn pass_time(&self, task: u32, before: i64, now: i64, turn: &mut Turn<'_>) {
         let operator = self.grouper.operator;
-        let passed = peers.passed(operator, task, &self.window, times, turn)?;
-        let retention_ms = if self.grouper.is_materialized { self.window.retention_ms } else { 0 };
-        let expired = [0, 1].map(|at| (times[at] - retention_ms).min(passed[at] - self.open_ms()));
-        let due = |store, [from, to]: [i64; 2]| Key::new(operator, store).number(task).span(from..to);
-        let mut job = Job::over(operator, Action::Close, due(Store::CloseTimers, times.map(|time| time - self.open_ms())));
-        job.ranges.extend((self.keeps_closed() || peers.exist()).then(|| due(Store::ExpiryTimers, expired)));
+        let due = |store, delay_ms| Key::new(operator, store).number(task).span(before - delay_ms..now - delay_ms);
+        let mut job = Job::over(operator, Action::Close, due(Store::CloseTimers, self.open_ms()));
+        job.ranges.extend(self.keeps_closed().then(|| due(Store::ExpiryTimers, self.window.retention_ms)));
         turn.defer(job);
-        Ok(())
     }
 
     /// Closes the session of a timer, unless it has grown or has merged into another one.
@@ -183,7 +177,10 @@ impl Sessions {
             return self.set_timer(Store::CloseTimers, &session, turn);
         }
         turn.state.delete(&key)?;
-        if (group.is_visible && self.keeps_closed()) || Peers::of(&self.grouper, session.task, turn)?.exist() {
+        if let Some(peers) = Peers::of(&self.grouper, &self.window, turn) {
+            peers.record(&session, [session.window.start, group.timestamp], turn)?;
+        }
+        if group.is_visible && self.keeps_closed() {
             turn.put(&self.closed_key(&session), |out| group.write(out))?;
             self.set_timer(Store::ExpiryTimers, &session, turn)?;
         }

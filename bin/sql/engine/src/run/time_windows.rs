@@ -28,16 +28,23 @@ impl Processor for TimeWindows {
         let Self { grouper, window } = self;
         let Some(mut row) = grouper.assign(row, turn) else { return Ok(()) };
         let (before, now) = turn.clock(grouper.operator, row.task)?.advance(side, row.timestamp);
-        let (task, first, first_open) = (row.task, window.first_start(row.timestamp), window.first_open(now.time()));
+        let (task, timestamp) = (row.task, row.timestamp);
+        let (first, first_open) = (window.first_start(timestamp), window.first_open(now.time()));
         row.window.start = first.max(first_open);
         self.add(row, first < first_open, turn)?;
         if before.time() < now.time() {
-            self.pass_time(task, before.time(), now.time(), turn)?;
+            self.pass_time(task, before.time(), now.time(), turn);
+        }
+        if let Some(peers) = Peers::of(grouper, window, turn) {
+            peers.advance(timestamp, turn)?;
         }
         Ok(())
     }
 
     fn resume(&self, job: Job, turn: &mut Turn<'_>) -> Result<(), Failure> {
+        if job.action == Action::Forget {
+            return Peers::of(&self.grouper, &self.window, turn).ok_or_else(Failure::damaged_state)?.forget(job, turn);
+        }
         if job.action == Action::Expand { self.add(job.row, false, turn) } else { self.close(job, turn) }
     }
 }
@@ -74,20 +81,25 @@ impl TimeWindows {
         if let Some(value) = turn.get(&own)? {
             return Ok(Some((own, Group::read(value, &grouper.aggregate)?)));
         }
-        for (task, time) in Peers::of(grouper, row.task, turn)?.times.into_iter().filter(|(_, time)| *time >= start) {
-            let other = place(task);
-            turn.work += 1;
-            if let Some(value) = turn.get(&other)? {
-                let group = Group::read(value, &grouper.aggregate)?;
-                if start < window.first_open(time) {
-                    return Ok(None);
-                }
+        let Some(peers) = Peers::of(grouper, window, turn) else { return Ok(Some((own, grouper.empty()))) };
+        let (mut open, mut is_closed) = (None, false);
+        for trace in peers.traces(&row.key, turn)?.iter().filter(|trace| trace.task != row.task && trace.is_near(start, 0)) {
+            let other = place(trace.task);
+            if start < window.first_open(turn.clock(grouper.operator, trace.task)?.time()) {
+                is_closed = true;
+            } else if let Some(value) = turn.get(&other)? {
+                open = Some(Group::read(value, &grouper.aggregate)?);
                 // The key may have left that partition, whose time then stands still.
                 turn.state.delete(&other)?;
-                return Ok(Some((own, group)));
+                break;
             }
         }
-        Ok(Some((own, grouper.empty())))
+        // A task that has passed the window may have lost it to another one before.
+        if is_closed && open.is_none() {
+            return Ok(None);
+        }
+        peers.record(row, [start; 2], turn)?;
+        Ok(Some((own, open.unwrap_or_else(|| grouper.empty()))))
     }
 
     /// Gives the final rows of windows that have closed.
@@ -111,15 +123,14 @@ impl TimeWindows {
         Ok(())
     }
 
-    fn pass_time(&self, task: u32, before: i64, now: i64, turn: &mut Turn<'_>) -> Result<(), Failure> {
+    fn pass_time(&self, task: u32, before: i64, now: i64, turn: &mut Turn<'_>) {
         let Self { grouper, window } = self;
         let closed = window.first_open(before)..window.first_open(now);
-        let passed = Peers::of(grouper, task, turn)?.passed(grouper.operator, task, window, [before, now], turn)?;
-        let first_kept = |time, passed| {
+        let first_kept = |time| {
             let retained = if grouper.is_materialized { window.first_retained(time) } else { i64::MAX };
-            retained.min(window.first_open(passed))
+            retained.min(window.first_open(time))
         };
-        let expired = first_kept(before, passed[0])..first_kept(now, passed[1]);
+        let expired = first_kept(before)..first_kept(now);
         if grouper.mutation.expires_before_closing() && grouper.is_materialized {
             turn.defer(Job::over(grouper.operator, Action::Delete, self.prefix(task).span(expired.clone())));
         }
@@ -129,7 +140,6 @@ impl TimeWindows {
         if !expired.is_empty() {
             turn.defer(Job::over(grouper.operator, Action::Delete, self.prefix(task).span(expired)));
         }
-        Ok(())
     }
 
     fn prefix(&self, task: u32) -> Key {

@@ -20,7 +20,11 @@
 //! 11 CloseTimers     task │ end │ key │ start                     1
 //! 12 ExpiryTimers    of sessions:  task │ end │ key │ start       1
 //!                    of Result:    task │ end │ key               1
+//! 13 Traces          key │ task                                   count │ for each run: first │ last
+//! 14 TraceTimers     time │ key │ task                            1
 //! ```
+//!
+//! Only a plan that unites partitions has traces, and a clock that its tasks share. See run/peers.rs.
 //!
 //! Stores that expire begin with a time or have timers, so that expiry reads one range. Tables do not depend on stream time, so all
 //! tasks share them.
@@ -49,6 +53,8 @@ pub enum Store {
     ClosedSessions = 10,
     CloseTimers = 11,
     ExpiryTimers = 12,
+    Traces = 13,
+    TraceTimers = 14,
 }
 
 /// A key in the state, or the beginning of keys.

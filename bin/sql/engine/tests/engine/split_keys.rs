@@ -1,7 +1,13 @@
 //! Windows over the stream's own key, when producers put one key into several partitions.
 
+use std::collections::BTreeSet;
+
+use ottla_sql_engine::{Context, MemoryState, State, StateError, StateRead};
+
 use crate::windows::counting;
-use crate::world::World;
+use crate::world::{Results, World};
+
+const DAY_MS: u64 = 86_400_000;
 
 const WINDOWS: [&str; 3] = ["TUMBLING (SIZE 1 SECOND", "HOPPING (SIZE 2 SECONDS, ADVANCE BY 1 SECOND", "SESSION (1 SECOND"];
 
@@ -21,6 +27,19 @@ fn counts(world: &mut World, records: &[&str]) -> (Vec<String>, u64) {
         late += results.counters.late_rows;
     }
     (counts, late)
+}
+
+/// The number of traces and of their timers.
+fn traces(world: &mut World) -> [usize; 2] {
+    [13, 14].map(|store| {
+        let mut count = 0;
+        let mut visit = |_: &[u8], _: &[u8]| {
+            count += 1;
+            true
+        };
+        world.state.scan(&[1, store], &[1, store + 1], &mut visit).unwrap();
+        count
+    })
 }
 
 #[test]
@@ -78,13 +97,72 @@ fn a_faster_partition_makes_no_other_key_late() {
 
 #[test]
 fn a_slower_partition_does_not_open_a_closed_window_again() {
-    for mut world in WINDOWS.into_iter().flat_map(|window| both(window, "EMIT FINAL")) {
-        assert_eq!(counts(&mut world, &["0 a @1", "0 z @90000", "1 a @2", "1 z @90000"]), (vec!["1".into()], 1));
+    for (window, emit) in WINDOWS.into_iter().flat_map(|window| ["EMIT CHANGES", "EMIT FINAL"].map(|emit| (window, emit))) {
+        for lag_ms in [90_000, 3 * DAY_MS, 4000 * DAY_MS] {
+            let [ahead, follows] = [0, 1].map(|partition| format!("{partition} z @{lag_ms}"));
+            let mut worlds = both(window, emit);
+            for world in &mut worlds {
+                let records = ["0 a @1", &ahead, &ahead, &ahead, "2 z @90000", "1 a @2"];
+                assert_eq!(counts(world, &records), (vec!["1".into()], 1), "{window} {emit}, {lag_ms}");
+            }
+            assert_eq!(worlds[0].pull("SELECT n FROM o WHERE bike = 'a'"), "", "{window} {emit}, {lag_ms}");
+            for world in &mut worlds {
+                assert_eq!(counts(world, &[&follows]), (Vec::new(), 0), "{window} {emit}, {lag_ms}");
+            }
+        }
     }
 }
 
 #[test]
-fn a_window_that_waits_for_a_slower_partition_still_expires_for_pull_queries() {
+fn a_slower_partition_opens_the_windows_that_no_other_has_had() {
+    for mut world in WINDOWS.into_iter().flat_map(|window| both(window, "EMIT FINAL")) {
+        let (finals, _) = counts(&mut world, &["0 a @10000", "0 a @30000", "0 z @900000000"]);
+        let records = ["1 a @5000", "1 a @20000", "1 a @40000", "1 z @90000"];
+        assert_eq!(counts(&mut world, &records), (vec!["1".into(); finals.len() / 2 * 3], 0));
+    }
+}
+
+#[test]
+fn a_full_trace_gives_up_its_oldest_pauses_and_none_of_its_windows() {
+    for window in WINDOWS {
+        let [mut world, _] = both(window, "EMIT FINAL");
+        let mut late = |partition: u32, time: u64| counts(&mut world, &[&format!("{partition} a @{time}")]).1;
+        assert!((1..=10).all(|at| late(0, at * 10_000) == 0));
+        world.send("rides/0 z x,1 @900000000");
+        let mut late = |partition: u32, time: u64| counts(&mut world, &[&format!("{partition} a @{time}")]).1;
+        assert!((1..=10).all(|at| late(1, at * 10_000) == 1), "{window}");
+        assert_eq!(Vec::from_iter((1..10).map(|at| late(2, at * 10_000 + 5000))), [1, 1, 0, 0, 0, 0, 0, 0, 0], "{window}");
+    }
+}
+
+#[test]
+fn any_lag_gives_a_window_one_final_row_and_leaves_other_keys_alone() {
+    for (seed, window) in (0..12_u64).flat_map(|seed| WINDOWS.map(|window| (seed, window))) {
+        let (mut times, mut records) = ([0; 3], Vec::new());
+        for at in 0..150 {
+            let dice = (seed * 150 + at + 1).pow(2).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 24;
+            // The partitions take turns in bursts, and leap over the same days.
+            let partition = usize::try_from(if dice % 4 == 0 { dice / 4 } else { seed + at / 25 } % 3).unwrap();
+            let time = &mut times[partition];
+            *time = if dice / 12 % 12 == 0 { (*time / DAY_MS + 1) * DAY_MS } else { *time + dice / 144 % 900 };
+            let key = if dice / 200_000 % 3 == 0 { format!("own{partition}") } else { format!("a{}", dice / 600_000 % 2) };
+            records.push(format!("rides/{partition} {key} x,1 @{}", time.saturating_sub(dice / 2_000_000 % 1500)));
+        }
+        records.extend((0..3).map(|partition| format!("rides/{partition} z x,1 @{}", 1000 * DAY_MS)));
+        let ([mut world, _], mut apart) = (both(window, "EMIT FINAL"), World::with_partitions(3, ""));
+        apart.run_version_1(&counting(&format!("{window}, GRACE PERIOD 0 SECONDS)"), "EMIT FINAL"));
+        let [united, apart] = [&mut world, &mut apart].map(|world| world.send_all(&records).unwrap());
+        let windows = BTreeSet::from_iter(united.lines.iter().map(|line| line.split(' ').next()));
+        assert_eq!(windows.len(), united.lines.len(), "{window}, seed {seed}: {:?}", united.lines);
+        let own = |results: &Results| Vec::from_iter(results.lines.iter().filter(|line| line.starts_with("own")).cloned());
+        assert!(!own(&united).is_empty() && own(&united) == own(&apart), "{window}, seed {seed}");
+        let counted: u64 = united.lines.iter().map(|line| line.split(' ').nth(1).unwrap().parse::<u64>().unwrap()).sum();
+        assert!(window == WINDOWS[1] || counted + united.counters.late_rows == 150, "{window}, seed {seed}");
+    }
+}
+
+#[test]
+fn a_window_that_a_slower_partition_has_not_passed_still_expires_for_pull_queries() {
     for window in WINDOWS {
         let [mut world, _] = both(window, "EMIT CHANGES");
         counts(&mut world, &["0 a @1", "0 z @90000"]);
@@ -93,12 +171,78 @@ fn a_window_that_waits_for_a_slower_partition_still_expires_for_pull_queries() {
 }
 
 #[test]
-fn the_state_stays_bounded_with_and_without_an_idle_partition() {
-    for (busy, entries_max) in [(3, 20), (2, 250)] {
-        for mut world in WINDOWS.into_iter().flat_map(|window| both(window, "EMIT FINAL")) {
-            world.send_all((0..600).map(|at| format!("rides/{} b{at} x,1 @{}", at % busy, at * 1000))).unwrap();
-            assert!(world.state.len() <= entries_max, "{} entries", world.state.len());
+fn the_state_stays_bounded_while_all_partitions_get_rows() {
+    for mut world in WINDOWS.into_iter().flat_map(|window| both(window, "EMIT FINAL")) {
+        world.send_all((0..600).map(|at| format!("rides/{} b{} x,1 @{}", at % 3, at / 2, at * 1000))).unwrap();
+        assert!(world.state.len() <= 30, "{} entries", world.state.len());
+    }
+}
+
+#[test]
+fn an_idle_partition_holds_one_small_trace_for_a_key_until_it_catches_up() {
+    for window in WINDOWS {
+        let [mut world, _] = both(window, "EMIT FINAL");
+        world.send_all((0..3600).map(|at| format!("rides/{} b{} x,1 @{}", at % 2, at % 300, at * 1000))).unwrap();
+        assert_eq!(traces(&mut world), [300, 300]);
+        assert!(world.state.len() < 620 && world.state.bytes() < 300 * 120, "{} bytes", world.state.bytes());
+        // Only the open windows of these three keys stay. A session leaves its trace when it closes.
+        world.send_all((0..9).map(|at| format!("rides/{0} z{0} x,1 @{1}", at % 3, DAY_MS * (1 + at / 3).min(2)))).unwrap();
+        assert_eq!(traces(&mut world), [if window == WINDOWS[2] { 0 } else { 3 }; 2], "{window}");
+    }
+}
+
+#[test]
+fn a_plan_that_unites_no_partitions_leaves_no_trace() {
+    for window in WINDOWS {
+        let statement = counting(&format!("{window})"), "EMIT FINAL");
+        let mut stored = World::with_partitions(3, "");
+        stored.run_version_1(&statement);
+        for mut world in [stored, World::new(&statement), World::with_partitions(3, &statement.replace("bike", "dock"))] {
+            assert!(!world.send_all(["rides a x,1 @1", "rides a x,1 @9000"]).unwrap().lines.is_empty());
+            assert_eq!(traces(&mut world), [0, 0], "{window}");
         }
+    }
+}
+
+/// Counts the reads of a state.
+#[derive(Default)]
+struct Counted(MemoryState, usize);
+
+impl StateRead for Counted {
+    fn get(&mut self, key: &[u8], value: &mut Vec<u8>) -> Result<bool, StateError> {
+        self.1 += 1;
+        self.0.get(key, value)
+    }
+
+    fn scan(&mut self, from: &[u8], to: &[u8], visit: &mut dyn FnMut(&[u8], &[u8]) -> bool) -> Result<(), StateError> {
+        self.1 += 1;
+        self.0.scan(from, to, visit)
+    }
+}
+
+impl State for Counted {
+    fn put(&mut self, key: &[u8], value: &[u8]) -> Result<(), StateError> {
+        self.0.put(key, value)
+    }
+
+    fn delete(&mut self, key: &[u8]) -> Result<(), StateError> {
+        self.0.delete(key)
+    }
+}
+
+#[test]
+fn the_reads_for_a_row_do_not_grow_with_the_partitions() {
+    for window in WINDOWS {
+        let [few, many] = [2, 100].map(|partitions| {
+            let mut world = World::with_partitions(partitions, &counting(&format!("{window})"), "EMIT FINAL"));
+            let (mut query, mut state, mut output) = (world.open(), Counted::default(), Results::default());
+            for at in 0..1000 {
+                let line = format!("rides/{} b{} x,1 @{}", at % partitions, at % 100, at * 30);
+                query.process(&world.record(&line), &mut Context { state: &mut state, output: &mut output, now_ms: 0 }).unwrap();
+            }
+            state.1
+        });
+        assert!(many < few * 3 / 2, "{window}: {few} reads with 2 partitions, {many} with 100");
     }
 }
 

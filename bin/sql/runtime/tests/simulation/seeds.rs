@@ -172,8 +172,13 @@ impl Run {
             return Ok(Some(format!("the query does not catch up: {status:?}")));
         }
         for (topic, expected) in expected {
-            let mut missing = expected.clone();
-            for found in self.cluster.read(topic) {
+            let (mut missing, mut records) = (expected.clone(), self.cluster.read(topic));
+            if *topic == SINK
+                && let Err(why) = self.workload.check_split_key(&mut records, &mut missing)
+            {
+                return Ok(Some(why));
+            }
+            for found in records {
                 let place = missing.iter().position(|line| *line == found);
                 missing.swap_remove(place.ok_or_else(|| format!("topic {topic} has the wrong or repeated record {found}"))?);
             }
@@ -192,7 +197,8 @@ fn pick<T: Copy>(random: &mut Random, choices: &[T]) -> T {
 
 fn simulate(world: World, seed: u64, mutant: Option<Mutant>) -> Result<Outcome, String> {
     let mut run = Run::new(world, seed, mutant);
-    let input = run.workload.draw(&mut run.random, FAULTS * CHUNKS_PER_FAULT);
+    let draw = if run.workload.is_final() && seed / 9 % 2 == 1 { Workload::draw_split } else { Workload::draw };
+    let input = draw(run.workload, &mut run.random, FAULTS * CHUNKS_PER_FAULT);
     run.work(500_000)?;
     for chunks in input.chunks(CHUNKS_PER_FAULT) {
         // The fault comes while these records are on their way through the query.

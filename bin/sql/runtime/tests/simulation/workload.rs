@@ -4,7 +4,7 @@ use ottla_base::random::Random;
 use ottla_client_core::{TopicPartition, partition_of};
 use ottla_sql_engine::{Catalog, Facts, Plan, Planned, Properties, TopicFacts};
 use ottla_sql_formats::{NoRegistry, Registry};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 pub const PARTITIONS: i32 = 2;
@@ -17,6 +17,8 @@ const SOURCES: &str = "
     CREATE STREAM words (k STRING KEY, id STRING) WITH (kafka_topic='orders', value_format='DELIMITED');
     CREATE TABLE labels (k STRING PRIMARY KEY, id STRING) WITH (kafka_topic='prices', value_format='DELIMITED');
     CREATE TABLE prices (k STRING PRIMARY KEY, id BIGINT) WITH (kafka_topic='prices', value_format='DELIMITED');";
+/// The only key that is in several partitions.
+const SPLIT_KEY: char = 's';
 const WINDOW_MS: i64 = 1000;
 
 /// One input record. A value that is no number makes it a bad one.
@@ -93,7 +95,7 @@ impl Workload {
         self == Workload::TableJoin
     }
 
-    fn is_final(self) -> bool {
+    pub fn is_final(self) -> bool {
         matches!(self, Workload::FinalTumbling | Workload::FinalHopping | Workload::FinalSessions)
     }
 
@@ -118,7 +120,44 @@ impl Workload {
         (0..chunks).map(chunk).collect()
     }
 
-    /// Each result as `key:value`.
+    /// As [`Workload::draw`], but one key is in both partitions. The second one repeats the times of the first, which has leapt ahead.
+    pub fn draw_split(self, random: &mut Random, chunks: usize) -> Vec<Chunk> {
+        let first = self.draw(random, chunks / 2);
+        let leap_ms = 1 << random.between(18, 36);
+        let half = |(number, key): (i32, char)| {
+            let at = TopicPartition::new(&ORDERS.into(), number);
+            let mut chunks = first.clone();
+            for chunk in &mut chunks {
+                chunk.at = at.clone();
+                for event in &mut chunk.events {
+                    event.key = if random.below(3) == 0 { key } else { SPLIT_KEY };
+                }
+            }
+            let last = chunks.last_mut().expect("a chunk");
+            last.is_aborted = false;
+            last.events.push(Event { key, time: leap_ms, value: "0".into() });
+            chunks
+        };
+        (0..PARTITIONS).zip('a'..).flat_map(half).collect()
+    }
+
+    /// Judges the final rows of the key that is in both partitions, and removes them from both lists.
+    ///
+    /// Faults decide the order among the partitions, and so which rows are late. In any order, a window has at most one row.
+    pub fn check_split_key(self, found: &mut Vec<String>, expected: &mut Vec<String>) -> Result<(), String> {
+        let [found, apart] = [found, expected].map(|lines| {
+            let window = |line: String| Vec::from_iter(line[2..].split(',').take(2).map(|time| time.parse::<i64>().unwrap()));
+            Vec::from_iter(lines.extract_if(.., |line| self.is_final() && line.starts_with(SPLIT_KEY)).map(window))
+        });
+        let windows = BTreeSet::from_iter(&found);
+        let is_known = self == Workload::FinalSessions || found.iter().all(|window| apart.contains(window));
+        if windows.len() < found.len() || !is_known || found.is_empty() != apart.is_empty() {
+            return Err(format!("topic {SINK} has the windows {found:?} of a key whose partitions have {apart:?}"));
+        }
+        Ok(())
+    }
+
+    /// Each result as `key:value`. It counts each partition apart.
     pub fn results(self, chunks: &[Chunk]) -> Vec<String> {
         let rows: Vec<_> =
             committed(chunks).filter_map(|(at, event)| Some((at, event, event.value.parse::<i64>().ok()?))).collect();
