@@ -2,14 +2,16 @@
 
 use crate::StoreSettings;
 use object_store::aws::{AmazonS3, AmazonS3Builder};
-use object_store::{ClientOptions, RetryConfig};
+use object_store::{BackoffConfig, ClientOptions, RetryConfig};
 use std::time::Duration;
 
 /// A request fails after this time. A segment object then needs 35 KB/s.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(120);
-/// The client repeats a failed request within this time. The caller hears of a longer outage.
+/// Without a patience, the client repeats a failed request so often, within this time.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(15);
 const RETRIES_MAX: usize = 5;
+/// With a patience, the pauses grow up to this time.
+const BACKOFF_MAX: Duration = Duration::from_secs(2);
 
 pub(crate) fn client(bucket: &str, settings: &StoreSettings) -> object_store::Result<AmazonS3> {
     // An error means that the process has its provider already.
@@ -20,10 +22,28 @@ pub(crate) fn client(bucket: &str, settings: &StoreSettings) -> object_store::Re
     let has_token = settings.credentials.iter().any(|(name, _)| *name == "AWS_WEB_IDENTITY_TOKEN_FILE");
     // A machine without root certificates can still reach a server without TLS.
     let options = ClientOptions::new().with_allow_http(is_plain).with_no_system_certificates(is_plain && !has_token);
+    let retry = match settings.patience {
+        None => RetryConfig { max_retries: RETRIES_MAX, retry_timeout: RETRY_TIMEOUT, ..RetryConfig::default() },
+        Some(retry_timeout) => {
+            let backoff = BackoffConfig { max_backoff: BACKOFF_MAX, ..BackoffConfig::default() };
+            RetryConfig { max_retries: usize::MAX, retry_timeout, backoff }
+        }
+    };
+    let dialect = &settings.dialect;
     let mut builder = AmazonS3Builder::new()
         .with_bucket_name(bucket)
         .with_client_options(options.with_timeout(REQUEST_TIMEOUT))
-        .with_retry(RetryConfig { max_retries: RETRIES_MAX, retry_timeout: RETRY_TIMEOUT, ..RetryConfig::default() });
+        .with_retry(retry)
+        .with_virtual_hosted_style_request(dialect.is_virtual_hosted)
+        .with_disable_bulk_delete(dialect.deletes_singly);
+    let options = [
+        ("aws_checksum_algorithm", dialect.checksum),
+        ("aws_server_side_encryption", dialect.encryption),
+        ("aws_sse_kms_key_id", dialect.kms_key.as_deref()),
+    ];
+    for (name, value) in options.into_iter().filter_map(|(name, value)| Some((name, value?))) {
+        builder = builder.with_config(name.parse()?, value);
+    }
     if let Some(endpoint) = &settings.endpoint {
         builder = builder.with_endpoint(endpoint);
     }

@@ -2,13 +2,31 @@
 
 use crate::Place;
 use std::fmt;
+use std::time::Duration;
 
 /// The settings of a bucket, without the caller's prefix.
-pub const KEYS: [&str; 6] = [ENDPOINT, REGION, KEY_SETTINGS[0], KEY_SETTINGS[1], KEY_SETTINGS[2], INSTANCE_ROLE];
+pub const KEYS: [&str; 11] = [
+    ENDPOINT,
+    REGION,
+    KEY_SETTINGS[0],
+    KEY_SETTINGS[1],
+    KEY_SETTINGS[2],
+    INSTANCE_ROLE,
+    CHECKSUM,
+    ENCRYPTION,
+    KMS_KEY,
+    ADDRESS_STYLE,
+    BULK_DELETE,
+];
 
 const ENDPOINT: &str = "s3.endpoint";
 const REGION: &str = "s3.region";
 const INSTANCE_ROLE: &str = "s3.instance.role";
+const CHECKSUM: &str = "s3.checksum";
+const ENCRYPTION: &str = "s3.encryption";
+const KMS_KEY: &str = "s3.kms.key.id";
+const ADDRESS_STYLE: &str = "s3.address.style";
+const BULK_DELETE: &str = "s3.bulk.delete";
 const KEY_SETTINGS: [&str; 3] = ["s3.access.key.id", "s3.secret.access.key", "s3.session.token"];
 const KEY_VARIABLES: [&str; 3] = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"];
 /// EKS and ECS give a role to a container with these variables.
@@ -31,6 +49,45 @@ pub struct StoreSettings {
     pub(crate) region: Option<String>,
     /// The keys or the role, by the names of AWS's variables.
     pub(crate) credentials: Vec<(&'static str, String)>,
+    pub(crate) dialect: Dialect,
+    pub(crate) patience: Option<Duration>,
+}
+
+/// The form of the requests that a bucket demands.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub(crate) struct Dialect {
+    /// The algorithm and the kind of encryption, in the words of the library.
+    pub(crate) checksum: Option<&'static str>,
+    pub(crate) encryption: Option<&'static str>,
+    pub(crate) kms_key: Option<String>,
+    pub(crate) is_virtual_hosted: bool,
+    pub(crate) deletes_singly: bool,
+}
+
+impl Dialect {
+    fn read(prefix: &str, setting: Lookup<'_>) -> Result<Dialect, String> {
+        // The first word is the default.
+        let choice = |key: &str, words: &[&'static str]| {
+            let given = setting(key);
+            let found = words.iter().find(|word| given.as_ref().is_none_or(|given| given.eq_ignore_ascii_case(word)));
+            found.copied().ok_or_else(|| format!("{prefix}{key} must be one of {}", words.join(", ")))
+        };
+        let unless_none = |word: &'static str| Some(word).filter(|word| *word != "none");
+        let encryption = unless_none(choice(ENCRYPTION, &["none", "AES256", "aws:kms", "aws:kms:dsse"])?);
+        let kms_key = setting(KMS_KEY);
+        if kms_key.as_ref().is_some_and(|key| !consists_of(key, "-_:/") || !encryption.is_some_and(|it| it.contains("kms"))) {
+            return Err(format!(
+                "{prefix}{KMS_KEY} must be the id, alias or ARN of a key, and needs {prefix}{ENCRYPTION}=aws:kms"
+            ));
+        }
+        Ok(Dialect {
+            checksum: unless_none(choice(CHECKSUM, &["sha256", "crc64nvme", "none"])?),
+            encryption,
+            kms_key,
+            is_virtual_hosted: choice(ADDRESS_STYLE, &["path", "virtual"])? == "virtual",
+            deletes_singly: choice(BULK_DELETE, &["true", "false"])? == "false",
+        })
+    }
 }
 
 impl StoreSettings {
@@ -40,7 +97,8 @@ impl StoreSettings {
     /// A sentence that names the setting to change, and never its value.
     pub fn read(place: Place, prefix: &str, setting: Lookup<'_>, variable: Lookup<'_>) -> Result<StoreSettings, String> {
         if matches!(place, Place::Folder(_)) {
-            return Ok(StoreSettings { place, endpoint: None, region: None, credentials: Vec::new() });
+            let (credentials, dialect) = Default::default();
+            return Ok(StoreSettings { place, endpoint: None, region: None, credentials, dialect, patience: None });
         }
         let given = |value: Option<String>| Some(value?.trim().to_string()).filter(|value| !value.is_empty());
         let setting = |key: &str| given(setting(&format!("{prefix}{key}")));
@@ -55,7 +113,22 @@ impl StoreSettings {
         if region.as_deref().is_some_and(|region| !consists_of(region, "-_")) {
             return Err(format!("{prefix}{REGION} or AWS_REGION must be a name like eu-west-1"));
         }
-        Ok(StoreSettings { place, endpoint, region, credentials: credentials(prefix, &setting, &variable)? })
+        let (credentials, dialect) = (credentials(prefix, &setting, &variable)?, Dialect::read(prefix, &setting)?);
+        let endpoint = match (&place, endpoint) {
+            (Place::Bucket { bucket, .. }, Some(endpoint)) if dialect.is_virtual_hosted => {
+                let hosted = Some(endpoint.replacen("://", &format!("://{bucket}."), 1)).filter(|hosted| is_endpoint(hosted));
+                Some(hosted.ok_or_else(|| format!("{prefix}{ADDRESS_STYLE}=virtual needs an endpoint with a host name"))?)
+            }
+            (_, endpoint) => endpoint,
+        };
+        Ok(StoreSettings { place, endpoint, region, credentials, dialect, patience: None })
+    }
+
+    /// Repeats a request for at least this time while the bucket is away or asks to slow down. Without it, the store gives up after
+    /// a few attempts, which suits a caller that tries again itself.
+    #[must_use]
+    pub fn with_patience(self, patience: Duration) -> StoreSettings {
+        StoreSettings { patience: Some(patience), ..self }
     }
 
     /// The place.

@@ -99,3 +99,56 @@ fn a_folder_keeps_objects_and_names_the_damaged_ones() {
     std::fs::remove_dir(&root).unwrap();
     assert!(matches!(store.put("a", Vec::new()), Err(StoreError::Failed(_))), "a vanished folder is not made again");
 }
+
+/// Stores an object in a server on loopback, and deletes it. The server asks to slow down so often first. Returns the requests' heads.
+fn requests(more: &[(&str, &str)], refusals: usize) -> Vec<String> {
+    use std::io::{BufRead, BufReader, Read, Write};
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let endpoint = format!("http://{}", listener.local_addr().unwrap());
+    let server = std::thread::spawn(move || {
+        let answer = |(number, stream): (usize, std::io::Result<std::net::TcpStream>)| {
+            let mut stream = BufReader::new(stream.unwrap());
+            let head: Vec<String> = stream.by_ref().lines().map(Result::unwrap).take_while(|line| !line.is_empty()).collect();
+            let length = head.iter().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok()).unwrap_or(0);
+            stream.read_exact(&mut vec![0; length]).unwrap();
+            let status = if number < refusals { "503 Slow Down" } else { "200 OK" };
+            let body = "<DeleteResult><Deleted><Key>p/a</Key></Deleted></DeleteResult>";
+            let fields = format!("etag: \"1\"\r\nconnection: close\r\ncontent-length: {}", body.len());
+            stream.get_mut().write_all(format!("HTTP/1.1 {status}\r\n{fields}\r\n\r\n{body}").as_bytes()).unwrap();
+            head.join("\n")
+        };
+        listener.incoming().take(refusals + 2).enumerate().map(answer).collect()
+    });
+    let settings = read(&[&[("x.s3.endpoint", endpoint.as_str())], more].concat(), &VARIABLES).unwrap();
+    let store = Store::open(&settings.with_patience(std::time::Duration::from_secs(120))).unwrap();
+    store.put("a", vec!["x".into()]).unwrap();
+    store.delete(&["a".to_string()]).unwrap();
+    server.join().unwrap()
+}
+
+#[test]
+fn a_patient_store_outlasts_a_bucket_that_asks_to_slow_down() {
+    assert_eq!(requests(&[], 7).iter().filter(|head| head.starts_with("PUT /b/p/a ")).count(), 8);
+}
+
+#[test]
+fn requests_have_the_form_that_the_bucket_demands() {
+    let plain = requests(&[], 0);
+    assert!(plain[0].contains("x-amz-checksum-sha256: LXEWQrcmsEQBYnyp+6wy9chTD7GQPMTbAiWHF5IaSIE="), "{plain:?}");
+    assert!(!plain[0].contains("encryption") && plain[1].starts_with("POST /b?delete"), "{plain:?}");
+    let kms = [("x.s3.encryption", "aws:kms"), ("x.s3.kms.key.id", "alias/ottla")];
+    let other = requests(&[&kms[..], &[("x.s3.checksum", "none"), ("x.s3.bulk.delete", "false")]].concat(), 0);
+    for field in ["x-amz-server-side-encryption: aws:kms", "x-amz-server-side-encryption-aws-kms-key-id: alias/ottla"] {
+        assert!(other[0].contains(field), "{other:?}");
+    }
+    assert!(!other[0].contains("checksum") && other[1].starts_with("DELETE /b/p/a "), "{other:?}");
+
+    let hosted = |endpoint| read(&[("x.s3.address.style", "virtual"), ("x.s3.endpoint", endpoint)], &VARIABLES);
+    assert_eq!(hosted("https://s3.example:9000").unwrap().endpoint.unwrap(), "https://b.s3.example:9000");
+    assert!(hosted("http://127.0.0.1:9000").unwrap_err().contains("needs an endpoint with a host name"));
+    assert!(read(&kms[1..], &VARIABLES).unwrap_err().contains("needs x.s3.encryption=aws:kms"));
+    assert_eq!(
+        read(&[("x.s3.checksum", "md5")], &VARIABLES).unwrap_err(),
+        "x.s3.checksum must be one of sha256, crc64nvme, none"
+    );
+}

@@ -81,7 +81,7 @@ pub const REMOTE_STORAGE: &str = "ottla.remote.storage";
 pub const AUDIT_FILE: &str = "ottla.audit.log.file";
 
 /// All settings of Ottla.
-pub const OWN_SETTINGS: [OwnSetting; 34] = [
+pub const OWN_SETTINGS: [OwnSetting; 39] = [
     setting(
         CLUSTER_ID,
         None,
@@ -198,6 +198,15 @@ pub const OWN_SETTINGS: [OwnSetting; 34] = [
     secret("ottla.remote.s3.secret.access.key", "Secret of that key. The default is AWS_SECRET_ACCESS_KEY."),
     secret("ottla.remote.s3.session.token", "Token of a temporary key. The default is AWS_SESSION_TOKEN."),
     setting("ottla.remote.s3.instance.role", Some("false"), "Gets the keys from the role of this machine or container."),
+    setting("ottla.remote.s3.checksum", Some("sha256"), "Checksum that each upload carries: sha256, crc64nvme or none."),
+    setting("ottla.remote.s3.encryption", Some("none"), "Server-side encryption: none, AES256, aws:kms or aws:kms:dsse."),
+    setting("ottla.remote.s3.kms.key.id", None, "KMS key for that encryption. The default is the one that AWS manages."),
+    setting(
+        "ottla.remote.s3.address.style",
+        Some("path"),
+        "With virtual, the bucket's name is in the host name, not in the path.",
+    ),
+    setting("ottla.remote.s3.bulk.delete", Some("true"), "With false, each deletion of an object is a request of its own."),
     setting(LOG_FORMAT, Some("human"), "Format of the broker's log: human or json."),
     setting(LOG_LEVEL, Some("info"), "Lowest level that the broker logs: error, warn, info or debug."),
 ];
