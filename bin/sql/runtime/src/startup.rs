@@ -81,7 +81,10 @@ fn start_offsets(
     for at in partitions {
         let stored = Position::read(host.store, &at)?;
         has_positions |= stored.is_some();
-        if stored.is_some_and(|stored| stored.topic_id != topics.info(&at.topic).id) {
+        if let Some(stored) = stored.filter(|stored| stored.topic_id != topics.info(&at.topic).id) {
+            if stored.offset > 0 {
+                check_new_input(job, &at, of_group)?;
+            }
             host.warnings.add(&format!("{at} was deleted and created again, so the query reads it from its start"));
             continue;
         }
@@ -94,4 +97,18 @@ fn start_offsets(
         return Err(Interruption::Fatal(format!("topic {topic} has lost the state of the query; create the query again")));
     }
     Ok(offsets)
+}
+
+/// Fails if the query must not read a new topic of an input's name from its start. It may be a copy with the same records.
+fn check_new_input(job: &Job, at: &TopicPartition, of_group: &Positions) -> Result<(), Interruption> {
+    let why = format!("topic {} has another id than the one that the query has read, so its records could count twice", at.topic);
+    if job.plan.has_state() {
+        return Err(Interruption::Fatal(format!("{why}; create the query again")));
+    }
+    // The offsets of groups go with a deleted topic, but come along with a restore or an adoption.
+    if of_group.get(at).is_some_and(|committed| committed.offset > 0) {
+        let group = &job.settings.name;
+        return Err(Interruption::Fatal(format!("{why}; create the query again, or delete group {group} to read them all")));
+    }
+    Ok(())
 }

@@ -245,6 +245,42 @@ fn an_input_that_is_created_again_is_read_from_its_start() {
 }
 
 #[test]
+fn a_query_with_state_does_not_add_another_topic_of_the_same_name() {
+    let mut cluster = cluster(SUM);
+    cluster.write("1");
+    cluster.start(empty());
+    cluster.delete(ORDERS);
+    cluster.expect_failure("topic orders does not exist");
+    cluster.create(&[ORDERS]);
+    cluster.write("1");
+    cluster.start(empty());
+    cluster.expect_failure("topic orders has another id");
+    assert_eq!(cluster.read(SINK), ["a:1"]);
+}
+
+#[test]
+fn a_query_without_state_stops_at_a_copy_of_its_input_until_its_group_is_deleted() {
+    let mut cluster = cluster(COPY);
+    cluster.write("1");
+    cluster.start(empty());
+    cluster.delete(ORDERS);
+    cluster.expect_failure("topic orders does not exist");
+    // A restore brings back the records and the offsets of groups.
+    cluster.create(&[ORDERS]);
+    cluster.write("1");
+    let partition_index = partition(ORDERS, 'a').partition;
+    let partitions = vec![offset_commit::request::Partitions { partition_index, committed_offset: 1, ..Default::default() }];
+    let topics = vec![offset_commit::request::Topics { name: ORDERS.into(), partitions, ..Default::default() }];
+    cluster.tell_all(8, &offset_commit::OffsetCommitRequest { group_id: NAME.into(), topics, ..Default::default() });
+    cluster.start(empty());
+    cluster.expect_failure("topic orders has another id");
+    assert_eq!(cluster.read(SINK), ["a:1"]);
+    cluster.tell_all(2, &delete_groups::DeleteGroupsRequest { groups_names: vec![NAME.into()] });
+    cluster.start(empty());
+    assert_eq!(cluster.read(SINK), ["a:1", "a:1"]);
+}
+
+#[test]
 fn an_input_that_is_created_again_between_two_checks_counts_once() {
     let mut cluster = cluster(COPY);
     cluster.start(empty());
