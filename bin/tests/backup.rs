@@ -2,6 +2,7 @@
 
 mod interleaved;
 mod letters;
+mod places;
 
 use crate::broker::{Broker, Process, ottla};
 use ottla_client::producer::{Producer, Settings, Transactional};
@@ -185,7 +186,8 @@ fn a_restored_cluster_has_all_that_the_old_one_had() {
     client.alter_configs(&group, &[("consumer.session.timeout.ms", Some("50000"))]).unwrap();
     create(&source);
     target.print(&restore(&place(&source), ""));
-    for line in ["user list", "acl list", "quota list", "kafka-get-offsets --time earliest", "kafka-get-offsets"] {
+    let ends = "kafka-get-offsets --exclude-internal-topics";
+    for line in ["user list", "acl list", "quota list", &format!("{ends} --time earliest"), ends] {
         assert_eq!(target.print(&words(line)), source.print(&words(line)), "{line}");
     }
     assert_eq!(connect(&target).configs(&group, &[]).unwrap(), client.configs(&group, &[]).unwrap());
@@ -329,8 +331,8 @@ fn a_backup_has_the_deleted_records_that_a_restore_has_brought_back() {
     connect(&source).delete_records("orders", 0, 1).unwrap();
     create(&source);
     target.print(&restore(&place, &format!("--backup {id}")));
-    target.print(&["backup", "create", "--to", &place]);
-    target.print(&restore(&place, "--topic orders --as again"));
+    let id = target.print(&["backup", "create", "--to", &place, "--take-over"]);
+    target.print(&restore(&place, &format!("--backup {id} --topic orders --as again")));
     assert_eq!(committed_records(&target, "again", 0), original);
 }
 

@@ -102,7 +102,7 @@ def check_https() -> None:
             tool(cluster, "produce orders", "first\n")
             create = f"backup create --to {s3.place('nightly')}"
             os.environ["SSL_CERT_FILE"] = other.certificate
-            refusal = tool(cluster, create, fails=True)
+            refusal = tool(cluster, f"{create} --patience-ms 10000", fails=True)
             expect("certificate" in refusal and s3.place("nightly") in refusal, f"the error does not name the certificate: {refusal}")
             expect(s3.access_key not in refusal and s3.secret_key not in refusal, "the error shows a key")
             expect(not s3.names(), "the command has written to a server that it does not trust")

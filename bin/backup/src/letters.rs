@@ -7,12 +7,14 @@
 
 use crate::access::ResourceSettings;
 use crate::cluster::Cluster;
-use crate::error::Result;
+use crate::error::{Result, some_of};
 use crate::progress::warn;
 use crate::topics::Settings;
-use ottla_client::Resource;
+use ottla_client::{Resource, Target};
 use ottla_core::config::share::{DEAD_LETTER_COPY, DEAD_LETTER_RESTORE, DEAD_LETTER_TOPIC, DEAD_LETTER_USER};
+use ottla_core::controller::{LETTER_USER_LEVEL, LEVEL_FEATURE, REMOTE_LEVEL};
 use ottla_core::protocol::ErrorCode;
+use ottla_core::protocol::messages::api_versions::ApiVersionsRequest;
 
 /// These settings move only together.
 pub(crate) const LETTER_SETTINGS: [&str; 3] = [DEAD_LETTER_TOPIC, DEAD_LETTER_COPY, DEAD_LETTER_USER];
@@ -22,6 +24,39 @@ const NOBODY: &str = "5:other0:26:User:unknown-to-the-backup";
 const FINALIZE: &str = "Run `ottla cluster finalize`, and then this command again";
 
 impl Cluster {
+    /// Fails if the cluster must be finalized before it takes an import, or the users of these groups' dead letters. `needs_user` is
+    /// that of [`Cluster::add_letters`].
+    pub(crate) fn require_level(
+        &mut self,
+        settings: impl FnOnce() -> Result<Vec<ResourceSettings>>,
+        needs_user: bool,
+    ) -> Result<()> {
+        let request = ApiVersionsRequest {
+            client_software_name: "ottla".into(),
+            client_software_version: env!("CARGO_PKG_VERSION").into(),
+        };
+        let features = self.client.persist(|client| client.ask(Target::Any, &request))?.finalized_features;
+        let level = features.iter().find(|it| it.name == *LEVEL_FEATURE).map_or(0, |it| it.max_version_level.unsigned_abs());
+        if level < REMOTE_LEVEL {
+            return Err(format!("an import needs a newer format. {FINALIZE}").into());
+        }
+        if level >= LETTER_USER_LEVEL {
+            return Ok(());
+        }
+        let mut groups = Vec::new();
+        for ResourceSettings { kind, name, values } in settings()? {
+            let copies = values.get(DEAD_LETTER_COPY).is_some_and(|copy| copy == "true");
+            let has_user = values.contains_key(DEAD_LETTER_USER) || (needs_user && copies);
+            if has_user && !self.overrides(&Resource { kind, name: name.clone() })?.contains_key(DEAD_LETTER_TOPIC) {
+                groups.push(name);
+            }
+        }
+        if groups.is_empty() {
+            return Ok(());
+        }
+        Err(format!("the dead letters of these groups need a newer format: {}. {FINALIZE}", some_of(groups)).into())
+    }
+
     /// Adds the user to a group's settings. It is empty if the cluster hides it from this client.
     pub(crate) fn read_letter_user(&mut self, group: &Resource, values: &mut Settings) -> Result<()> {
         if values.contains_key(DEAD_LETTER_TOPIC) {

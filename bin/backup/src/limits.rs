@@ -15,3 +15,6 @@ pub const CUT_ATTEMPTS_MAX: u32 = 12;
 /// Keys of a compacted partition that `ottla adopt verify` watches at once for a missed tombstone, about 60 bytes each. It warns
 /// of further ones, and still compares their records.
 pub const WATCHED_KEYS_MAX: usize = 2_000_000;
+
+/// Gaps of one partition in a backup. The last one reaches to the end of the partition.
+pub const GAPS_MAX: usize = 100;

@@ -28,7 +28,10 @@ fn start(name: &str) -> (Broker, Receiver<Held>) {
             thread::spawn(move || relay(&client, clients, &test));
         }
     });
-    (Broker::start_with(name, clients, ("broker.properties", &properties), &[]), requests)
+    let broker = Broker::start_with(name, clients, ("broker.properties", &properties), &[]);
+    // In a cluster without coordinators, the command would list the groups before its cut too.
+    connect(&broker).committed("any", None).unwrap();
+    (broker, requests)
 }
 
 fn relay(mut client: &TcpStream, port: u16, test: &Sender<Held>) -> io::Result<()> {
@@ -53,7 +56,13 @@ fn relay(mut client: &TcpStream, port: u16, test: &Sender<Held>) -> io::Result<(
 }
 
 /// Makes a backup, and calls `before` with each request to a leader or coordinator. Returns the command's messages.
-fn create(broker: &Broker, requests: &Receiver<Held>, mut before: impl FnMut(&[u8])) -> String {
+fn create(broker: &Broker, requests: &Receiver<Held>, before: impl FnMut(&[u8])) -> String {
+    let (is_done, said) = try_create(broker, requests, before);
+    assert!(is_done, "{said}");
+    said
+}
+
+fn try_create(broker: &Broker, requests: &Receiver<Held>, mut before: impl FnMut(&[u8])) -> (bool, String) {
     let mut command = broker.command(&["backup", "create", "--to", &place(broker)]);
     let run = thread::spawn(move || command.output().unwrap());
     while !run.is_finished() {
@@ -62,9 +71,7 @@ fn create(broker: &Broker, requests: &Receiver<Held>, mut before: impl FnMut(&[u
         }
     }
     let output = run.join().unwrap();
-    let said = String::from_utf8(output.stderr).unwrap();
-    assert!(output.status.success(), "{said}");
-    said
+    (output.status.success(), String::from_utf8(output.stderr).unwrap())
 }
 
 fn is(key: ApiKey, request: &[u8]) -> bool {
@@ -122,4 +129,27 @@ fn a_partition_above_the_limit_of_a_fetch_comes_in_several() {
     assert!(offline(&place(&broker), "verify").1.contains("is whole: 2 objects"));
     broker.print(&restore(&place(&broker), "--topic orders --as again"));
     assert!(committed_records(&broker, "again", 0) == committed_records(&broker, "orders", 0));
+}
+
+#[test]
+fn a_running_backup_locks_its_place_and_fails_if_it_loses_the_lock() {
+    let (broker, requests) = start("backup-lock");
+    produce(&broker, "orders", "1\n");
+    create(&broker, &requests, |_| {});
+    let (place, folder) = (place(&broker), broker.folder.join("place/backups"));
+    let manifests = super::files(folder.join("manifests"));
+    let delete = format!("delete --backup {}", manifests[0].file_name().unwrap().display());
+    let mut refusal = None;
+    let (is_done, said) = try_create(&broker, &requests, |request| {
+        if is(ApiKey::ListGroups, request) && refusal.is_none() {
+            refusal = Some(offline(&place, &delete));
+            // A command that has seen no renewal for a whole lease removes the claim.
+            let claims = super::files(folder.join("locks")).into_iter().filter(|file| file.extension().is_none());
+            claims.for_each(|claim| drop(std::fs::remove_file(claim)));
+        }
+    });
+    assert!(matches!(&refusal, Some((false, said)) if said.contains("is locked by `ottla backup create`")), "{refusal:?}");
+    assert!(!is_done && said.contains("has lost the lock"), "{said}");
+    assert_eq!(super::files(folder.join("manifests")), manifests);
+    assert!(offline(&place, "verify").0 && offline(&place, &delete).0);
 }

@@ -2,12 +2,15 @@
 //!
 //! A compacted topic does not continue an earlier backup, because tombstones and markers may have come and gone since then. The
 //! command reads it again. Objects are named by their content, so it still writes only those that have changed.
+//!
+//! Offsets that the cluster can't read become a gap. The next backup does not continue such a partition, so it tries them again.
 
 use super::manifest::{Manifest, SavedLog, SavedObject, SavedTopic, folder};
 use super::repository::{Listing, Repository};
 use crate::cluster::Cluster;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::fetch::{Batch, Slices};
+use crate::limits::GAPS_MAX;
 use crate::parallel::{join, locked, read_ahead};
 use crate::progress::Progress;
 use crate::topics::Topic;
@@ -66,6 +69,7 @@ impl<'a> Copier<'a> {
         let (listing, mut logs) = (repository.objects()?, BTreeMap::new());
         for SavedTopic { topic, logs: saved } in predecessors.flat_map(|manifest| manifest.topics) {
             let saved = (0..).map(|number| folder(&topic, number)).zip(saved).filter(|_| !topic.is_compacted());
+            let saved = saved.filter(|(_, log)| log.gaps.is_empty());
             logs.extend(saved.filter(|(folder, log)| log.objects.iter().all(|object| listing.has(folder, &object.get()))));
         }
         Ok(Copier {
@@ -131,17 +135,18 @@ impl<'a> Copier<'a> {
     ) -> Result<bool> {
         let (folder, began) = (folder(topic, at.partition), Instant::now());
         let read_at = if topic.is_compacted() { locked(&self.read_at).insert(folder.clone(), began) } else { None };
-        let (start, end, last_crc) = self.with_log(&folder, |log| (log.start, log.end, log.last_crc));
+        let (start, end) = self.with_log(&folder, |log| (log.start, log.end));
         // After the restore of an older backup, the partition may begin with records that the newest backup lacks.
         let continues = (start..end).contains(&extent.start)
             && end <= extent.end
-            && if topic.is_compacted() { read_at.is_some() } else { has_batch(cluster, at, end - 1, last_crc)? };
+            && if topic.is_compacted() { read_at.is_some() } else { self.has_last_batch(cluster, &folder, at)? };
         let from = if continues { end } else { extent.start };
         self.with_log(&folder, |log| {
             log.objects.retain(|object| continues && object.get().end_offset > extent.start);
+            log.gaps.retain(|gap| continues && gap.end > extent.start);
             (log.start, log.end) = (extent.start, from);
         });
-        let is_whole = match self.write_objects(cluster, all, &folder, at, from..extent.end) {
+        let is_whole = match self.write_around_gaps(cluster, all, &folder, at, from..extent.end) {
             Err(error) if error.is(ErrorCode::OffsetOutOfRange) => false,
             is_whole => is_whole?,
         };
@@ -155,6 +160,43 @@ impl<'a> Copier<'a> {
         Ok(is_whole)
     }
 
+    /// Whether the partition still has the last batch of its copy. After an unclean election, other records may have these offsets.
+    fn has_last_batch(&self, cluster: &mut Cluster, folder: &str, at: &TopicPartition) -> Result<bool> {
+        let (end, crc) = self.with_log(folder, |log| {
+            let after_gap = log.objects.last().map(|object| object.get().end_offset).filter(|_| !log.gaps.is_empty());
+            (after_gap.unwrap_or(log.end), log.last_crc)
+        });
+        match cluster.retry(|cluster| cluster.batch_at(at, end - 1)) {
+            Err(error) if error.is(ErrorCode::OffsetOutOfRange) || is_unreadable(&error) => Ok(false),
+            batch => batch.map(|Batch { header, .. }| (header.offset_end().0, header.crc) == (end, crc)),
+        }
+    }
+
+    fn write_around_gaps(
+        &self,
+        cluster: &mut Cluster,
+        all: &[Topic],
+        folder: &str,
+        at: &TopicPartition,
+        mut offsets: Range<i64>,
+    ) -> Result<bool> {
+        let mut is_whole = true;
+        while !offsets.is_empty() {
+            let (has_all, unreadable) = self.write_objects(cluster, all, folder, at, offsets.clone())?;
+            is_whole &= has_all;
+            let Some(start) = unreadable else { break };
+            let is_last = self.with_log(folder, |log| log.gaps.len() + 1 >= GAPS_MAX);
+            offsets.start = if is_last { offsets.end } else { next_readable(cluster, at, start..offsets.end)? };
+            self.with_log(folder, |log| {
+                let start = log.gaps.pop_if(|last| last.end == start).map_or(start, |last| last.start);
+                log.gaps.push(start..offsets.start);
+                log.end = offsets.start;
+            });
+        }
+        Ok(is_whole)
+    }
+
+    /// Returns whether each offset had its record, and the offset at which an unreadable batch has ended the work.
     fn write_objects(
         &self,
         cluster: &mut Cluster,
@@ -162,11 +204,13 @@ impl<'a> Copier<'a> {
         folder: &str,
         at: &TopicPartition,
         offsets: Range<i64>,
-    ) -> Result<bool> {
-        if offsets.is_empty() {
-            return Ok(true);
-        }
-        let (mut batches, mut end, mut is_whole) = (cluster.batches_in_responses(at, offsets.clone()), offsets.start, true);
+    ) -> Result<(bool, Option<i64>)> {
+        let (mut end, mut is_whole, mut is_cut_off) = (offsets.start, true, false);
+        let batches = cluster.batches_in_responses(at, offsets.clone()).take_while(|batch| {
+            is_cut_off = batch.as_ref().is_err_and(is_unreadable);
+            !is_cut_off
+        });
+        let mut batches = batches.fuse();
         std::thread::scope(|scope| {
             // A write begins while the one before it waits for the store. The log gets only durable objects, in their order.
             let chunks = std::iter::from_fn(|| next_chunk(&mut batches).transpose());
@@ -183,8 +227,12 @@ impl<'a> Copier<'a> {
                 self.write_draft(all)
             })
         })?;
+        drop(batches);
+        if is_cut_off {
+            return Ok((is_whole, Some(end)));
+        }
         self.with_log(folder, |log| log.end = log.end.max(offsets.end));
-        Ok(is_whole && end == offsets.end)
+        Ok((is_whole && end == offsets.end, None))
     }
 
     /// Writes a chunk unless the place has it, and returns it without its bytes.
@@ -208,12 +256,23 @@ impl<'a> Copier<'a> {
     }
 }
 
-/// Whether a batch with this CRC ends at the offset `last`. After an unclean election, other records may have these offsets.
-fn has_batch(cluster: &mut Cluster, at: &TopicPartition, last: i64, crc: u32) -> Result<bool> {
-    match cluster.retry(|cluster| cluster.batch_at(at, last)) {
-        Err(error) if error.is(ErrorCode::OffsetOutOfRange) => Ok(false),
-        batch => batch.map(|Batch { header, .. }| (header.offset_last().0, header.crc) == (last, crc)),
+/// Whether the leader answers, but has a damaged batch or lacks a tiered object.
+fn is_unreadable(error: &Error) -> bool {
+    error.is(ErrorCode::CorruptMessage) || error.is(ErrorCode::KafkaStorageError)
+}
+
+/// The next offset that the leader can read after the first of these, or else their end. The steps double, and then halve.
+fn next_readable(cluster: &mut Cluster, at: &TopicPartition, offsets: Range<i64>) -> Result<i64> {
+    let (mut bad, mut good, mut step) = (offsets.start, offsets.end, 1_i64);
+    while good - bad > 1 {
+        let probe = bad + step.min((good - bad) / 2);
+        let is_readable = cluster.retry(|cluster| match cluster.batch_at(at, probe) {
+            Err(error) if is_unreadable(&error) => Ok(false),
+            batch => batch.map(|_| true),
+        })?;
+        (bad, good, step) = if is_readable { (bad, probe, step) } else { (probe, good, step.saturating_mul(2)) };
     }
+    Ok(good)
 }
 
 /// The borders depend only on the batches, and not on the responses, so a second run makes the same objects.

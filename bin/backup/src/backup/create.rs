@@ -8,7 +8,7 @@ use super::manifest::Manifest;
 use super::repository::StoreConfig;
 use crate::access::{Users, acl_row};
 use crate::cluster::{Cluster, Extents};
-use crate::error::Result;
+use crate::error::{Result, some_of};
 use crate::groups::keep_topics;
 use crate::limits::CUT_ATTEMPTS_MAX;
 use crate::parallel::Threads;
@@ -39,6 +39,9 @@ pub struct Create {
     /// Leave out the users and their SCRAM credentials.
     #[arg(long)]
     without_users: bool,
+    /// Back up although the newest backup of the place is of another cluster. A restored cluster needs this once.
+    #[arg(long)]
+    take_over: bool,
     #[command(flatten)]
     threads: Threads,
     #[command(flatten)]
@@ -52,14 +55,20 @@ impl Create {
         // A refusal should come before hours of copying.
         self.users(cluster)?;
         self.selection.check("the cluster", self.topics(cluster)?.iter())?;
-        let repository = self.config.create(&self.to)?;
+        let repository = self.config.create(&self.to, self.reach.patience())?.locked("`ottla backup create`")?;
+        if !self.take_over {
+            repository.require_owner(&cluster.owner()?)?;
+        }
+        let owner = cluster.born_owner()?;
         let copier = if self.full { Copier::full(&repository) } else { Copier::incremental(&repository) }?;
         let (topics, Cut { mut groups, time_ms, .. }) = self.copy_to_a_cut(cluster, &copier)?;
         keep_topics(&mut groups, |name| topics.binary_search_by(|topic| topic.name.as_str().cmp(name)).is_ok());
+        let is_adopting = cluster.topics(&self.selection)?.values().any(|topic| topic.import().is_some());
         let manifest = Manifest {
-            cluster: cluster.client.persist(|client| client.metadata(Some(&[])))?.cluster_id.unwrap_or_default().to_string(),
+            cluster: owner.cluster.clone(),
+            birth: owner.birth.clone(),
             time_ms,
-            is_partial: !self.selection.topic.is_empty() || !self.selection.exclude_topic.is_empty(),
+            is_partial: !self.selection.topic.is_empty() || !self.selection.exclude_topic.is_empty() || is_adopting,
             is_full: false,
             topics: copier.saved(&topics),
             groups,
@@ -68,6 +77,9 @@ impl Create {
             acls: cluster.acls()?.iter().flatten().map(acl_row).collect(),
             quotas: cluster.quotas()?,
         };
+        if owner.birth.is_some() && !owner.continues_as(&cluster.owner()?) {
+            return Err("another cluster has replaced the one with which the backup began".into());
+        }
         let id =
             ottla_system::datetime::format(UNIX_EPOCH + Duration::from_millis(time_ms.unsigned_abs()), "yyyyMMdd-HHmmss-SSS");
         if let Some(later) = repository.ids()?.pop().filter(|newest| *newest > id) {
@@ -80,7 +92,17 @@ impl Create {
             "The backup has {} topics, {groups} groups, {users} users and {all} of records. This run wrote {new}.",
             topics.len()
         );
-        Ok(print(&format!("{id}\n"))?)
+        print(&format!("{id}\n"))?;
+        let gaps = manifest.gaps();
+        super::print_gaps(&gaps);
+        if gaps.is_empty() {
+            return Ok(());
+        }
+        Err(format!(
+            "backup {id} has {} gap(s), and all other records; see `ottla damage list` and the brokers' logs",
+            gaps.len()
+        )
+        .into())
     }
 
     fn cluster(&self) -> Cluster {
@@ -95,6 +117,12 @@ impl Create {
     fn topics(&self, cluster: &mut Cluster) -> Result<Vec<Topic>> {
         let (topics, importing): (Vec<_>, Vec<_>) =
             cluster.topics(&self.selection)?.into_values().partition(|topic| topic.import().is_none());
+        let restoring = importing.iter().filter(|topic| super::restore::backup_of(topic).is_some());
+        let restoring = some_of(restoring.map(|topic| &topic.name));
+        if !restoring.is_empty() {
+            let ways = "run the restore again, delete these topics, or leave them out with --exclude-topic";
+            return Err(format!("the restore of {restoring} is not finished; {ways}").into());
+        }
         importing
             .iter()
             .for_each(|topic| warn(format!("the backup leaves out topic {}, because its import is not finished", topic.name)));

@@ -1,12 +1,14 @@
 //! The manifest of a backup: all that is no record, and the objects that have the records.
 //!
 //! ```text
-//! ottla-backup <version = 1> <CRC-64/NVME of the rest, 16 hex digits> LF
+//! ottla-backup <version> <CRC-64/NVME of the rest, 16 hex digits> LF
 //! <Manifest as JSON>
 //! ```
 //!
 //! The test at the end has an example. The objects of a partition are in the order of their offsets. The first one may begin before
 //! the partition's start.
+//!
+//! A manifest has version 1, unless a partition has gaps. Earlier releases would restore it as if it were whole, but refuse version 2.
 
 use crate::access::{AclRow, Quota, ResourceSettings, Users};
 use crate::error::Result;
@@ -14,18 +16,24 @@ use crate::groups::Groups;
 use crate::limits::MANIFEST_BYTES_MAX;
 use crate::topics::Topic;
 use bytes::Bytes;
+use ottla_client::TopicPartition;
 use ottla_store::{BACKUPS, SegmentObject, StoreError, checksum};
 use serde::{Deserialize, Serialize};
+use std::ops::Range;
 
 const VERSION: u32 = 1;
+const VERSION_WITH_GAPS: u32 = 2;
 
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(super) struct Manifest {
     /// The id of the cluster.
     pub cluster: String,
+    /// See `owner`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub birth: Option<String>,
     /// The moment that the backup shows, in milliseconds since 1970.
     pub time_ms: i64,
-    /// Whether the user has chosen its topics.
+    /// Whether it lacks topics of the cluster.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_partial: bool,
     /// Whether it is the draft of a run that trusts no earlier object.
@@ -53,6 +61,9 @@ pub(super) struct SavedLog {
     /// The CRC of the last batch. The next backup continues this log only if the partition still has that batch.
     pub last_crc: u32,
     pub objects: Vec<SavedObject>,
+    /// The offsets that the cluster could not read, ascending. No object spans one of them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub gaps: Vec<Range<i64>>,
 }
 
 /// First offset, end offset, length and checksum.
@@ -75,7 +86,19 @@ pub(super) fn folder(topic: &Topic, partition: i32) -> String {
     format!("{BACKUPS}/topics/{}/{}/{partition}", topic.name, topic.id)
 }
 
+/// Names a gap for the user.
+pub(super) fn gap_text(at: &TopicPartition, offsets: &Range<i64>) -> String {
+    format!("offsets {} to {} of {at}", offsets.start, offsets.end.saturating_sub(1))
+}
+
 impl Manifest {
+    /// A sentence for each gap.
+    pub(super) fn gaps(&self) -> Vec<String> {
+        let logs = self.topics.iter().flat_map(|saved| saved.topic.partitions().zip(&saved.logs));
+        let gaps = logs.flat_map(|(at, log)| log.gaps.iter().map(move |gap| gap_text(&at, gap)));
+        gaps.map(|gap| format!("{gap}: the cluster could not read them for the backup")).collect()
+    }
+
     /// All objects with their folders.
     pub(super) fn objects(&self) -> impl Iterator<Item = (String, SegmentObject)> {
         let logs =
@@ -93,7 +116,7 @@ impl Manifest {
 
     fn encode_within(&self, bytes_max: u64) -> Result<Vec<Bytes>> {
         let body = Bytes::from(serde_json::to_vec(self).map_err(|error| error.to_string())?);
-        let head = head(VERSION, &body);
+        let head = head(if self.gaps().is_empty() { VERSION } else { VERSION_WITH_GAPS }, &body);
         if (head.len() + body.len()) as u64 > bytes_max {
             return Err(format!(
                 "the list of objects has more than {bytes_max} bytes; back up fewer topics at once with --topic"
@@ -109,7 +132,9 @@ impl Manifest {
         let line = bytes.split_to(bytes.iter().position(|byte| *byte == b'\n').ok_or_else(damaged)? + 1);
         let version = String::from_utf8_lossy(&line).split(' ').nth(1).and_then(|word| word.parse().ok());
         match version.filter(|version| head(*version, &bytes).as_bytes() == line).ok_or_else(damaged)? {
-            VERSION => Ok(serde_json::from_slice(&bytes).ok().filter(Manifest::is_sound).ok_or_else(damaged)?),
+            VERSION | VERSION_WITH_GAPS => {
+                Ok(serde_json::from_slice(&bytes).ok().filter(Manifest::is_sound).ok_or_else(damaged)?)
+            }
             later => Err(format!("the object {name} has version {later}, and needs a newer release of Ottla").into()),
         }
     }

@@ -3,15 +3,18 @@
 mod copy;
 mod create;
 mod cut;
+mod import;
+mod lock;
 mod manifest;
+mod owner;
 mod repository;
 mod restore;
 
 use self::manifest::Manifest;
-use self::repository::{Repository, Source};
+use self::repository::{PATIENCE, Repository, Source};
 use crate::error::{Result, exit_code};
 use crate::parallel::Threads;
-use crate::progress::{Progress, size};
+use crate::progress::{Progress, size, warn};
 use clap::{Args, Subcommand};
 use ottla_store::StoreError;
 use ottla_tools::cli::output::{Report, Section};
@@ -92,12 +95,15 @@ impl BackupCommand {
 
 impl List {
     fn run(self) -> Result<()> {
-        let repository = self.source.open()?;
+        let repository = self.source.open(PATIENCE)?;
         let (mut section, mut outcome) =
             (Section::new("backups", &["id", "cluster", "topics", "groups", "users", "bytes"]), Ok(()));
         for id in repository.ids()? {
             match repository.read(&id) {
                 Ok(it) => {
+                    if !it.gaps().is_empty() {
+                        warn(format!("backup {id} has gaps; `ottla backup verify --backup {id}` names them"));
+                    }
                     let bytes = i64::try_from(it.bytes()).ok().into();
                     section.row(vec![
                         id.into(),
@@ -120,8 +126,11 @@ impl List {
 
 impl Verify {
     fn run(self) -> Result<()> {
-        let repository = self.source.open()?;
+        let repository = self.source.open(PATIENCE)?;
         let id = repository.choose(self.backup.as_deref())?;
+        if self.backup.is_none() {
+            repository.doubt()?.into_iter().for_each(warn);
+        }
         let (manifest, progress) = (repository.read(&id)?, Progress::new("verified"));
         let objects: Vec<_> = manifest.objects().collect();
         progress.expect(manifest.bytes());
@@ -137,7 +146,10 @@ impl Verify {
                 }
             },
         )?;
+        let gaps = manifest.gaps();
+        print_gaps(&gaps);
         match verdicts.iter().filter(|is_whole| !**is_whole).count() {
+            0 if !gaps.is_empty() => Err(format!("backup {id} has {} gap(s); its objects are whole", gaps.len()).into()),
             0 => Ok(print(&format!("Backup {id} is whole: {} objects, {}.\n", objects.len(), size(manifest.bytes())))?),
             bad => Err(format!(
                 "backup {id} has {bad} missing or damaged object(s); `ottla backup create --full` makes a backup without them"
@@ -149,15 +161,18 @@ impl Verify {
 
 impl Delete {
     fn run(self) -> Result<()> {
-        let repository = self.source.open()?;
+        let repository = self.source.open(PATIENCE)?;
         let id = repository.choose(Some(&self.backup))?;
+        let repository = repository.locked("`ottla backup delete`")?;
         let unused = unused_objects(&repository, &id)?;
-        // With the objects first, a killed command would leave a backup that looks whole.
-        repository.delete_manifest(&id)?;
-        repository.store.delete(&unused)?;
+        repository.delete(&id, &unused)?;
         eprintln!("Deleted backup {id} and {} objects.", unused.len());
         Ok(())
     }
+}
+
+fn print_gaps(gaps: &[String]) {
+    gaps.iter().for_each(|gap| eprintln!("error: {}", ottla_client::printable(gap)));
 }
 
 /// The objects that no backup but this one needs. Unless a backup may be running, they include those that interrupted runs have left.

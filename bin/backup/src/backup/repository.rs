@@ -3,11 +3,13 @@
 //! ```text
 //! backups/manifests/<id>                                    a finished backup; the id is its time in UTC
 //! backups/draft                                             the manifest of a backup that runs or was interrupted
+//! backups/locks/                                            see `lock`
 //! backups/topics/<name>/<topic id>/<partition>/<object>     segment objects (see `ottla_store`), which backups share
 //! ```
 //!
-//! Invariant: a manifest appears only after all its objects are durable.
+//! Invariant: a manifest appears only after all its objects are durable. A command changes the place only while it has the lock.
 
+use super::lock::Lock;
 use super::manifest::Manifest;
 use crate::error::{Result, some_of};
 use crate::fetch::{Batch, take_batches};
@@ -18,9 +20,14 @@ use ottla_store::{BACKUPS, KEYS, Listed, Place, SegmentObject, Store, StoreError
 use ottla_system::configuration::read_properties;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::PathBuf;
+use std::time::Duration;
 
 /// A new backup reads at most so many earlier manifests.
 const PREDECESSORS: usize = 8;
+/// The commands without `--patience-ms` retry a request to a bucket for this time.
+pub(super) const PATIENCE: Duration = Duration::from_secs(30);
+/// A deletion checks its lock after so many objects.
+const DELETIONS_PER_CHECK: usize = 1_000;
 
 /// The options that name a place with backups.
 #[derive(Debug, Args)]
@@ -41,22 +48,15 @@ pub(super) struct StoreConfig {
 }
 
 impl Source {
-    pub(super) fn open(&self) -> Result<Repository> {
-        Ok(Repository { store: Store::open(&self.config.settings(&self.from)?)? })
+    pub(super) fn open(&self, patience: Duration) -> Result<Repository> {
+        Ok(Repository { store: Store::open(&self.config.settings(&self.from)?.with_patience(patience))?, lock: None })
     }
 }
 
 impl StoreConfig {
     /// Opens a place, and creates it if it is a folder.
-    pub(super) fn create(&self, place: &str) -> Result<Repository> {
-        let store = Store::create(&self.settings(place)?)?;
-        if let Place::Folder(path) = store.place() {
-            // Other users of the machine must read neither the records nor the credentials.
-            let made = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(path.join(BACKUPS));
-            made.and_then(|()| std::fs::File::open(path)?.sync_all())
-                .map_err(|why| format!("{} can't be written: {why}", path.display()))?;
-        }
-        Ok(Repository { store })
+    pub(super) fn create(&self, place: &str, patience: Duration) -> Result<Repository> {
+        Ok(Repository { store: Store::create(&self.settings(place)?.with_patience(patience))?, lock: None })
     }
 
     /// clap does not parse the place, because its error would repeat a password in a URL.
@@ -73,6 +73,7 @@ impl StoreConfig {
 #[derive(Debug)]
 pub(super) struct Repository {
     pub store: Store,
+    lock: Option<Lock>,
 }
 
 /// The segment objects that a place has, ascending.
@@ -98,6 +99,27 @@ fn draft_name() -> String {
 }
 
 impl Repository {
+    /// Takes the lock for a command, until the repository is dropped.
+    pub(super) fn locked(self, command: &str) -> Result<Repository> {
+        let lock = Lock::take(&self.store, command, || self.make_folder())?;
+        Ok(Repository { lock: Some(lock), ..self })
+    }
+
+    /// The release of a lock removes this folder if it is empty.
+    fn make_folder(&self) -> Result<()> {
+        if let Place::Folder(path) = self.store.place() {
+            // Other users of the machine must read neither the records nor the credentials.
+            let made = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(path.join(BACKUPS));
+            made.and_then(|()| std::fs::File::open(path)?.sync_all())
+                .map_err(|why| format!("{} can't be written: {why}", path.display()))?;
+        }
+        Ok(())
+    }
+
+    fn check_lock(&self) -> Result<()> {
+        self.lock.as_ref().ok_or("the command has not locked the place")?.check()
+    }
+
     /// The ids of all backups, oldest first. File managers and editors may have left other files beside them.
     pub(super) fn ids(&self) -> Result<Vec<String>> {
         let listed = self.store.list(&format!("{BACKUPS}/manifests"))?;
@@ -117,6 +139,16 @@ impl Repository {
         Manifest::decode(name, self.store.get(name, MANIFEST_BYTES_MAX)?)
     }
 
+    /// `None`, with a warning, if the manifest is gone, damaged or of a later release. Fails if the store does.
+    pub(super) fn read_if_sound(&self, id: &str) -> Result<Option<Manifest>> {
+        let name = &manifest_name(id);
+        let manifest = match self.store.get(name, MANIFEST_BYTES_MAX) {
+            Err(error @ StoreError::Failed(_)) => return Err(error.into()),
+            bytes => bytes.map_err(Into::into).and_then(|bytes| Manifest::decode(name, bytes)),
+        };
+        Ok(manifest.inspect_err(|error| warn(format!("{error}, so the command leaves that backup aside"))).ok())
+    }
+
     /// The draft, unless there is none or it is damaged.
     pub(super) fn draft(&self) -> Result<Option<Manifest>> {
         match self.store.get(&draft_name(), MANIFEST_BYTES_MAX) {
@@ -129,9 +161,8 @@ impl Repository {
     pub(super) fn predecessors(&self) -> Result<Vec<Manifest>> {
         let mut found: Vec<Manifest> = Vec::new();
         for id in self.ids()?.iter().rev().take(PREDECESSORS) {
-            match self.read(id) {
-                Ok(manifest) => found.insert(0, manifest),
-                Err(error) => warn(format!("{error}, so this backup does not build on it")),
+            if let Some(manifest) = self.read_if_sound(id)? {
+                found.insert(0, manifest);
             }
             if found.first().is_some_and(|oldest| !oldest.is_partial) {
                 break;
@@ -141,17 +172,34 @@ impl Repository {
     }
 
     pub(super) fn write_draft(&self, manifest: &Manifest) -> Result<()> {
+        self.check_lock()?;
         Ok(self.store.put(&draft_name(), manifest.encode()?)?)
     }
 
     pub(super) fn publish(&self, id: &str, manifest: &Manifest) -> Result<()> {
         self.require_objects(manifest)?;
+        self.check_lock()?;
         self.store.put(&manifest_name(id), manifest.encode()?)?;
+        // A deletion that has taken the lock meanwhile may not have seen this manifest.
+        if let Err(error) = self.check_lock() {
+            self.store
+                .delete(&[manifest_name(id)])
+                .map_err(|also| format!("{error}, and backup {id} may lack objects: {also}"))?;
+            return Err(error);
+        }
         Ok(self.store.delete(&[draft_name()])?)
     }
 
-    pub(super) fn delete_manifest(&self, id: &str) -> Result<()> {
-        Ok(self.store.delete(&[manifest_name(id)])?)
+    /// Deletes a backup with these objects.
+    pub(super) fn delete(&self, id: &str, objects: &[String]) -> Result<()> {
+        self.check_lock()?;
+        // With the objects first, a killed command would leave a backup that looks whole.
+        for names in [&[manifest_name(id)][..]].into_iter().chain(objects.chunks(DELETIONS_PER_CHECK)) {
+            self.store.delete(names)?;
+            self.check_lock()
+                .map_err(|error| format!("{error}; a backup that began meanwhile may lack objects, so verify it"))?;
+        }
+        Ok(())
     }
 
     pub(super) fn objects(&self) -> Result<Listing> {

@@ -3,26 +3,28 @@
 //! The setting `ottla.import` of a topic names the backup and the original. A second run continues such a topic at the ends of its
 //! partitions, and refuses every other topic of that name.
 
-use super::manifest::{Manifest, SavedLog, SavedObject, folder};
+use super::import::Import;
+use super::manifest::{Manifest, folder};
 use super::repository::{Repository, Source};
 use crate::access::acl_of;
 use crate::cluster::Cluster;
 use crate::error::{Result, some_of};
 use crate::groups::{ActiveGroups, keep_topics};
-use crate::parallel::{Threads, read_ahead};
+use crate::parallel::Threads;
 use crate::progress::{Progress, size, warn};
 use crate::target::{Replication, portable};
 use crate::topics::{Selection, Topic};
-use ottla_client::{Resource, TopicPartition};
-use ottla_core::ids::Offset;
-use ottla_core::record::ImportRun;
+use ottla_client::Resource;
 use ottla_tools::cli::{Reach, key_and_value};
+use std::collections::BTreeSet;
+
+const WAYS_AROUND_DAMAGE: &str = "take another backup with --backup, or restore all other records with --skip-damage";
 
 #[derive(Debug, clap::Args)]
 pub struct Restore {
     #[command(flatten)]
     source: Source,
-    /// The id of the backup. The default is the newest one.
+    /// The id of the backup. The default is that of an unfinished restore, or else the newest one.
     #[arg(long, value_name = "ID")]
     backup: Option<String>,
     #[command(flatten)]
@@ -33,6 +35,10 @@ pub struct Restore {
     /// Give each restored topic this setting, such as retention.ms=-1. Repeat the option for more settings.
     #[arg(long = "config", value_name = "KEY=VALUE", value_parser = key_and_value)]
     settings: Vec<(String, String)>,
+    /// Leave out the records that the backup lacks or that are damaged, and restore all others. The command names each gap, opens
+    /// the topics, and then exits with code 1.
+    #[arg(long)]
+    skip_damage: bool,
     #[command(flatten)]
     replication: Replication,
     #[command(flatten)]
@@ -45,17 +51,22 @@ pub struct Restore {
 
 impl Restore {
     pub(super) fn run(self) -> Result<()> {
-        let repository = self.source.open()?;
-        let id = repository.choose(self.backup.as_deref())?;
-        let manifest = self.select(repository.read(&id)?)?;
-        repository.require_objects(&manifest)?;
-        let topics: Vec<Topic> = manifest.topics.iter().map(|saved| self.copy_of(&saved.topic)).collect::<Result<_>>()?;
-        let cluster = &mut Cluster::target(&self.reach);
+        let repository = self.source.open(self.reach.patience())?;
+        let (id, cluster) = (repository.choose(self.backup.as_deref())?, &mut Cluster::target(&self.reach));
         cluster.require_super_user()?;
+        let id = if self.backup.is_some() { id } else { self.default_backup(&repository, cluster, id)? };
+        let manifest = self.select(repository.read(&id)?)?;
+        self.allow(&manifest.gaps())?;
+        if !self.skip_damage {
+            repository.require_objects(&manifest).map_err(|error| format!("{error}; {WAYS_AROUND_DAMAGE}"))?;
+        }
+        let topics: Vec<Topic> = manifest.topics.iter().map(|saved| self.copy_of(&saved.topic)).collect::<Result<_>>()?;
+        cluster.require_level(|| Ok(manifest.settings.clone()), !manifest.acls.is_empty())?;
         topics.iter().for_each(|topic| warn_of_retention(topic, manifest.time_ms));
         self.prepare(cluster, &id, &manifest, &topics)?;
         eprintln!("Restoring {} from backup {id}.", size(manifest.bytes()));
-        self.import(&repository, &manifest, &topics)
+        let gaps = self
+            .import(&repository, &manifest, &topics)
             .map_err(|error| format!("{error}. The topics refuse producers until a restore finishes"))?;
         // Earlier, the topic of an unfinished restore could not be deleted.
         cluster.add_letters(&manifest.settings, !manifest.acls.is_empty())?;
@@ -65,7 +76,25 @@ impl Restore {
         cluster.add_quotas(&manifest.quotas)?;
         cluster.open(&topics.iter().map(|topic| topic.name.as_str()).collect::<Vec<_>>())?;
         eprintln!("Restored {} topics, {} groups and {} users.", topics.len(), manifest.groups.len(), manifest.users.len());
-        Ok(())
+        super::print_gaps(&gaps);
+        if gaps.is_empty() { Ok(()) } else { Err(format!("the topics are open, but have {} gap(s)", gaps.len()).into()) }
+    }
+
+    /// The backup of an unfinished restore of the chosen topics, or else the newest one. Fails if the user has to choose.
+    fn default_backup(&self, repository: &Repository, cluster: &mut Cluster, newest: String) -> Result<String> {
+        let (present, ids) = (cluster.topics(&Selection::default())?, repository.ids()?);
+        let is_chosen = |topic: &&Topic| match &self.new_name {
+            Some(name) => *name == topic.name,
+            None => self.selection.has(&topic.name) && topic.import().is_some_and(|origin| origin.contains(" id=")),
+        };
+        let begun: BTreeSet<&str> = present.values().filter(is_chosen).filter_map(backup_of).collect();
+        let doubt = match Vec::from_iter(ids.into_iter().filter(|id| begun.contains(id.as_str()))).as_slice() {
+            [] => repository.doubt()?,
+            [id] => return Ok(id.clone()),
+            several => Some(format!("the cluster has unfinished restores of the backups {}", some_of(several))),
+        };
+        doubt
+            .map_or(Ok(newest), |doubt| Err(format!("{doubt}; choose one with --backup, which `ottla backup list` shows").into()))
     }
 
     /// The part of a backup that the user wants. Named topics come only with their groups' offsets.
@@ -132,45 +161,39 @@ impl Restore {
         self.threads.map(topics, || Cluster::target(&self.reach), prepare).map(drop)
     }
 
-    fn import(&self, repository: &Repository, manifest: &Manifest, topics: &[Topic]) -> Result<()> {
-        let (mut logs, progress) = (Vec::new(), Progress::new("restored"));
+    /// Returns a sentence for each gap.
+    fn import(&self, repository: &Repository, manifest: &Manifest, topics: &[Topic]) -> Result<Vec<String>> {
+        let (mut imports, progress) = (Vec::new(), Progress::new("restored"));
         progress.expect(manifest.bytes());
         for (saved, topic) in manifest.topics.iter().zip(topics) {
-            logs.extend(topic.partitions().zip(&saved.logs).map(|(at, log)| (folder(&saved.topic, at.partition), at, log)));
+            imports.extend(topic.partitions().zip(&saved.logs).map(|(at, log)| Import {
+                repository,
+                folder: folder(&saved.topic, at.partition),
+                at,
+                log,
+                skips_damage: self.skip_damage,
+            }));
         }
         let target = || Cluster::target(&self.reach);
-        self.threads
-            .map(&logs, target, |cluster, (folder, at, log)| import_log(cluster, repository, folder, at, log, &progress))
-            .map(drop)
+        let gaps =
+            [manifest.gaps(), self.threads.map(&imports, target, |cluster, it| it.run(cluster, &progress))?.concat()].concat();
+        self.allow(&gaps)?;
+        Ok(gaps)
+    }
+
+    /// Fails if there are gaps, unless the user accepts them.
+    fn allow(&self, gaps: &[String]) -> Result<()> {
+        if gaps.is_empty() || self.skip_damage {
+            return Ok(());
+        }
+        super::print_gaps(gaps);
+        Err(format!("the backup has gaps; {WAYS_AROUND_DAMAGE}").into())
     }
 }
 
-fn import_log(
-    cluster: &mut Cluster,
-    repository: &Repository,
-    folder: &str,
-    at: &TopicPartition,
-    log: &SavedLog,
-    progress: &Progress,
-) -> Result<()> {
-    let mut end = Offset(cluster.retry(|cluster| cluster.extent(at))?.end);
-    let (done, rest) = log.objects.split_at(log.objects.partition_point(|object| object.get().end_offset <= end.0));
-    progress.advance(done.iter().map(|object| object.get().length).sum(), 0);
-    let objects = rest.iter().map(SavedObject::get).map(|object| Ok((object.length, repository.batches(folder, &object)?)));
-    read_ahead(objects, |(length, batches)| {
-        let mut run = ImportRun::new(end);
-        batches.into_iter().try_for_each(|batch| run.push(&batch.header, batch.bytes)).map_err(|why| format!("{at}: {why}"))?;
-        end = cluster.import(at, run)?;
-        progress.advance(length, length);
-        Ok(())
-    })?;
-    let mut run = ImportRun::new(end);
-    run.skip_to(Offset(log.end))?;
-    let end = cluster.import(at, run)?;
-    if log.start > 0 {
-        cluster.client.delete_records(&at.topic, at.partition, log.start)?;
-    }
-    cluster.abort_and_end_import(at, end).map(drop)
+/// The id of the backup, if the topic is being restored.
+pub(super) fn backup_of(topic: &Topic) -> Option<&str> {
+    topic.import()?.strip_prefix("backup ")?.split(' ').next()
 }
 
 fn warn_of_retention(topic: &Topic, backup_ms: i64) {

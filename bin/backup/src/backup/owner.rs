@@ -1,0 +1,143 @@
+//! [`Owner`]: tells the backups of different clusters apart.
+//!
+//! The cluster id follows from the voters, so a cluster that has lost all its disks has the old one. Restored topics keep their ids.
+//! But each cluster draws its own id for `__consumer_offsets`, which no import can create. That id is the cluster's *birth*.
+//! Manifests of earlier releases lack it. For them, the cluster id and the ids of the topics decide.
+
+use super::manifest::Manifest;
+use super::repository::Repository;
+use crate::cluster::Cluster;
+use crate::error::Result;
+use crate::groups::Pending;
+use ottla_core::controller::CONSUMER_OFFSETS;
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+/// A cluster with too few brokers for that topic has no birth. The command waits so long for one.
+const BIRTH_WAIT: Duration = Duration::from_secs(10);
+const BIRTH_POLL: Duration = Duration::from_millis(50);
+
+/// The cluster that some backups come from.
+#[derive(Debug, Default)]
+pub(super) struct Owner {
+    pub cluster: String,
+    pub birth: Option<String>,
+    topic_ids: BTreeSet<String>,
+    /// Whether it has had further topics.
+    is_partial: bool,
+}
+
+impl Owner {
+    fn of(manifest: &Manifest) -> Owner {
+        let topic_ids = manifest.topics.iter().map(|saved| saved.topic.id.clone()).collect();
+        Owner { cluster: manifest.cluster.clone(), birth: manifest.birth.clone(), topic_ids, is_partial: manifest.is_partial }
+    }
+
+    /// Whether `later` is the same cluster.
+    pub(super) fn continues_as(&self, later: &Owner) -> bool {
+        if let (Some(own), Some(other)) = (&self.birth, &later.birth) {
+            return own == other;
+        }
+        let shares_topics = later.is_partial || self.topic_ids.is_empty() || !self.topic_ids.is_disjoint(&later.topic_ids);
+        self.cluster == later.cluster && shares_topics && (self.birth.is_none() || later.birth.is_some())
+    }
+
+    /// Adds a later backup. Returns whether it is of the same cluster; if not, that cluster is the owner from now on.
+    fn add(owner: &mut Option<Owner>, manifest: &Manifest) -> bool {
+        let mut later = Owner::of(manifest);
+        let is_same = owner.as_ref().is_none_or(|earlier| earlier.continues_as(&later));
+        later.topic_ids.extend(owner.take().filter(|_| is_same).into_iter().flat_map(|earlier| earlier.topic_ids));
+        *owner = Some(later);
+        is_same
+    }
+}
+
+impl Cluster {
+    /// The running cluster. Retries.
+    pub(super) fn owner(&mut self) -> Result<Owner> {
+        let metadata = self.client.persist(|client| client.metadata(None))?;
+        let birth = metadata.topics.iter().find(|topic| topic.name.as_deref() == Some(CONSUMER_OFFSETS));
+        Ok(Owner {
+            cluster: metadata.cluster_id.as_deref().unwrap_or_default().to_owned(),
+            birth: birth.map(|topic| topic.topic_id.to_string()),
+            topic_ids: metadata.topics.iter().map(|topic| topic.topic_id.to_string()).collect(),
+            is_partial: false,
+        })
+    }
+
+    /// The same, but a cluster without a birth first creates the topic, as it does for its first group.
+    pub(super) fn born_owner(&mut self) -> Result<Owner> {
+        let (began, mut owner) = (Instant::now(), self.owner()?);
+        if owner.birth.is_some() {
+            return Ok(owner);
+        }
+        while owner.birth.is_none() && began.elapsed() < BIRTH_WAIT {
+            let _ = self.client.coordinator("ottla-backup");
+            std::thread::sleep(BIRTH_POLL);
+            owner = self.owner()?;
+        }
+        // The new coordinators need a moment.
+        self.retry(|cluster| cluster.groups(Pending::Ignore))?;
+        Ok(owner)
+    }
+}
+
+impl Repository {
+    /// Fails if the newest backup is of another cluster.
+    pub(super) fn require_owner(&self, cluster: &Owner) -> Result<()> {
+        let mut owner = None;
+        for manifest in self.predecessors()? {
+            Owner::add(&mut owner, &manifest);
+        }
+        if owner.is_none_or(|owner| owner.continues_as(cluster)) {
+            return Ok(());
+        }
+        Err(format!(
+            "{} has the backups of another cluster, or of this one before it lost its data, and a new backup would hide them; choose \
+             another place, or add --take-over if this cluster has replaced that one",
+            self.store.place()
+        )
+        .into())
+    }
+
+    /// The reason why the newest backup may not be the one that the user wants, if there is one.
+    pub(super) fn doubt(&self) -> Result<Option<String>> {
+        let (mut owner, mut doubt, mut earlier, mut with_topics, mut is_emptied) = (None, None, String::new(), None, false);
+        for id in self.ids()? {
+            let Some(manifest) = self.read_if_sound(&id)? else { continue };
+            if !Owner::add(&mut owner, &manifest) {
+                doubt = Some(format!("has backups of several clusters: {id} is of another one than {earlier}"));
+            }
+            is_emptied = manifest.topics.is_empty() && !manifest.is_partial;
+            if !manifest.topics.is_empty() {
+                with_topics = Some(id.clone());
+            }
+            earlier = id;
+        }
+        let emptied =
+            with_topics.filter(|_| is_emptied).map(|id| format!("has no topic in its newest backup, but has some in {id}"));
+        Ok(doubt.or(emptied).map(|doubt| format!("{} {doubt}", self.store.place())))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn without_a_birth_the_cluster_id_and_the_topics_decide() {
+        let owner = |cluster: &str, birth: Option<&str>, topics: &str| Owner {
+            cluster: cluster.to_owned(),
+            birth: birth.map(str::to_owned),
+            topic_ids: topics.split_whitespace().map(str::to_owned).collect(),
+            is_partial: false,
+        };
+        let (old, new) = (owner("c", None, "a b"), owner("c", Some("1"), "a b"));
+        assert!(old.continues_as(&owner("c", Some("1"), "b x")) && new.continues_as(&owner("d", Some("1"), "")));
+        assert!(old.continues_as(&Owner { is_partial: true, ..owner("c", None, "x") }));
+        for other in [owner("c", None, ""), owner("c", Some("2"), "x"), owner("d", None, "a b")] {
+            assert!(!old.continues_as(&other) && !new.continues_as(&other), "{other:?}");
+        }
+        assert!(!new.continues_as(&owner("c", Some("2"), "a b")) && !new.continues_as(&old));
+    }
+}
