@@ -4,7 +4,9 @@ use crate::backup::{
     committed_records, connect, create_compacted, delete_a_price, open_transaction, produce, start, wait_until, words,
 };
 use crate::broker::{Broker, Process};
-use ottla_client::{Committed, Committer, TopicPartition};
+use ottla_client::{Committed, Committer, Target, TopicPartition};
+use ottla_core::protocol::messages::offset_fetch;
+use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 
 const FINISH: &str = "adopt finish --quiet-ms 0";
@@ -98,4 +100,123 @@ fn a_copy_that_has_missed_a_topic_or_a_tombstone_does_not_finish() {
     source.print(&words("topic create late"));
     assert!(target.sentence(&words(FINISH), 1).contains("not being adopted: late"));
     assert!(target.sentence(&words(&format!("{FINISH} --topic prices")), 1).contains("offset 3: the copy has missed a deletion"));
+}
+
+/// The offset of a group in the first partition of `orders`, with its metadata.
+fn offset(broker: &Broker, group: &str) -> Option<(i64, String)> {
+    let (mut client, groups) =
+        (connect(broker), offset_fetch::request::Groups { group_id: group.into(), topics: None, ..Default::default() });
+    client.committed(group, None).unwrap();
+    let answer = client.ask(Target::Any, &offset_fetch::Request { groups: vec![groups], ..Default::default() }).unwrap();
+    let one = answer.groups[0].topics.first()?.partitions.first()?;
+    Some((one.committed_offset, one.metadata.as_deref().unwrap_or_default().to_owned()))
+}
+
+fn commit(broker: &Broker, group: &str, offset: i64) {
+    let offsets = [(TopicPartition::new(&"orders".into(), 0), Committed::at(offset))].into();
+    connect(broker).commit(group, Committer::OUTSIDE, &offsets).unwrap();
+}
+
+#[test]
+fn a_copy_has_the_offsets_that_its_source_has_now() {
+    let (source, target) = (start("adopt-offsets"), start("adopt-offsets-target"));
+    produce(&source, "orders", "1\n2\n3\n");
+    // A group that keeps up with a busy topic is always beyond the end of the copy.
+    for (group, offset) in [("ahead", 9), ("rewound", 3), ("deleted", 2)] {
+        commit(&source, group, offset);
+    }
+    let following = follow(&source, &target, 1);
+    let has = |group, expected| offset(&target, group).map(|it| it.0) == expected;
+    wait_until("the offsets", || has("ahead", Some(3)) && has("rewound", Some(3)) && has("deleted", Some(2)));
+    commit(&target, "own", 1);
+    commit(&source, "rewound", 1);
+    connect(&source).delete_group("deleted").unwrap();
+    wait_until("the changes", || has("rewound", Some(1)) && has("deleted", None));
+    drop(following);
+    target.print(&words("adopt finish --without-source --quiet-ms 0"));
+    for (group, expected) in [("ahead", 3), ("rewound", 1), ("own", 1)] {
+        assert_eq!(offset(&target, group), Some((expected, String::new())), "{group}");
+    }
+}
+
+#[test]
+fn a_finish_that_succeeds_has_left_nothing_behind() {
+    let (source, target) = (start("adopt-whole"), start("adopt-whole-target"));
+    source.print(&words("topic create orders --partitions 2"));
+    source.feed(&words("produce orders --partition 0"), "1\n2\n");
+    produce(&source, "bills", "1\n");
+    let at = TopicPartition::new(&"orders".into(), 0);
+    commit(&source, "kept", 1);
+    commit(&source, "deleted", 2);
+    connect(&source).alter_share_offsets("workers", &[(at, 1)].into()).unwrap();
+    target.print(&words("topic create bills"));
+    let following = follow(&source, &target, 2);
+    wait_until("the offsets", || offset(&target, "deleted").is_some() && target.print(&words("group list")).contains("workers"));
+    let refuse = |lines: &[&str], reason: &str| {
+        for said in lines.iter().map(|line| target.sentence(&words(line), 1)) {
+            assert!(said.contains(reason), "{said}");
+        }
+    };
+    refuse(&["adopt status", "adopt verify", FINISH], "not being adopted: bills");
+    drop(following);
+    connect(&target).delete_topic("bills").unwrap();
+    refuse(&["adopt verify", FINISH], "not being adopted: bills");
+    drop(follow(&source, &target, 3));
+    target.print(&words(&format!("{FINISH} --topic bills")));
+    produce(&source, "bills", "2\n");
+    refuse(&[FINISH], "further records in partition 0 of topic bills");
+    connect(&source).delete_topic("bills").unwrap();
+
+    // The open transaction keeps the command from finishing if a slow machine makes its change too late.
+    let (mut open, mut count) = (open_transaction(&source, "first", "late"), 2);
+    for adds_topic in [true, false] {
+        wait_until("a refusal", || {
+            let mut finish = Process::start(&mut target.command(&words("adopt finish --quiet-ms 500")));
+            let mut said = BufReader::new(finish.0.stderr.take().unwrap()).lines().map(Result::unwrap);
+            assert!(said.any(|line| line.starts_with("Watching")));
+            let mut client = connect(&source);
+            if adds_topic {
+                source.print(&words("topic create late"));
+            } else {
+                count += 1;
+                client.create_partitions("orders", count, None).unwrap();
+            }
+            let is_noticed = said.any(|line| line.contains("changed while the command ran"));
+            if adds_topic {
+                client.delete_topic("late").unwrap();
+            }
+            is_noticed
+        });
+    }
+    open.commit().unwrap();
+    for group in ["deleted", "workers"] {
+        connect(&source).delete_group(group).unwrap();
+    }
+    commit(&target, "own", 1);
+    wait_until("the finish", || target.tool(&words(FINISH)).status.success());
+    assert_eq!(
+        ["kept", "own", "deleted"].map(|it| offset(&target, it)),
+        [Some((1, String::new())), Some((1, String::new())), None]
+    );
+    assert!(!target.print(&words("group list")).contains("workers"));
+    let id = |broker| connect(broker).metadata(Some(&["orders"])).unwrap().topics[0].topic_id;
+    assert_eq!(id(&target), id(&source));
+}
+
+#[test]
+fn a_topic_that_replaces_the_only_copy_does_not_end_the_adoption() {
+    let (source, target) = (start("adopt-replaced"), start("adopt-replaced-target"));
+    produce(&source, "orders", "1\n");
+    let mut following = Process::start(&mut target.command(&["adopt", "--from", &source.address]));
+    let mut said = BufReader::new(following.0.stderr.take().unwrap()).lines().map(Result::unwrap);
+    assert!(said.any(|line| line.ends_with("lag 0")));
+    // The command may be the first to create the topic again.
+    wait_until("another topic", || {
+        connect(&target).delete_topic("orders").unwrap();
+        target.tool(&words("topic create orders")).status.success()
+    });
+    assert!(said.any(|line| line.contains("to adopt it, delete it in Ottla")));
+    connect(&target).delete_topic("orders").unwrap();
+    wait_until("the finish", || target.tool(&words(FINISH)).status.success());
+    assert_eq!(committed_records(&target, "orders", 0), committed_records(&source, "orders", 0));
 }

@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 
 const GROUPS_PER_REQUEST: usize = 200;
 /// A coordinator answers so if a group of this name has members, or is of another type.
-const IN_USE: [ErrorCode; 4] =
+pub(crate) const IN_USE: [ErrorCode; 4] =
     [ErrorCode::UnknownMemberId, ErrorCode::IllegalGeneration, ErrorCode::NonEmptyGroup, ErrorCode::GroupIdNotFound];
 
 pub(crate) type Groups = BTreeMap<String, Group>;
@@ -32,6 +32,16 @@ pub(crate) struct Group {
 }
 
 impl Group {
+    pub(crate) fn offset(&self, at: &TopicPartition) -> Option<&(i64, String)> {
+        self.offsets.get(at.topic.as_str())?.get(&at.partition)
+    }
+
+    /// Each partition with its offset.
+    pub(crate) fn places(&self) -> impl Iterator<Item = (TopicPartition, i64)> {
+        let all = self.offsets.iter().flat_map(|(topic, all)| all.iter().map(move |one| (topic, one)));
+        all.map(|(topic, (number, (offset, _)))| (TopicPartition::new(&topic.into(), *number), *offset))
+    }
+
     fn add(&mut self, topic: &str, partition: i32, offset: i64, metadata: &str) {
         if offset >= 0 {
             self.offsets.entry(topic.to_owned()).or_default().insert(partition, (offset, metadata.to_owned()));
@@ -45,6 +55,16 @@ pub(crate) fn keep_topics(groups: &mut Groups, is_kept: impl Fn(&str) -> bool) {
         group.offsets.retain(|topic, offsets| !offsets.is_empty() && is_kept(topic));
         !group.offsets.is_empty()
     });
+}
+
+/// Drops single offsets, and the groups that have none left. `is_kept` gets the id of the group, and may change the offset.
+pub(crate) fn keep_offsets(groups: &mut Groups, mut is_kept: impl FnMut(&str, &TopicPartition, &mut (i64, String)) -> bool) {
+    for (id, group) in groups.iter_mut() {
+        for (topic, offsets) in &mut group.offsets {
+            offsets.retain(|number, offset| is_kept(id, &TopicPartition::new(&topic.into(), *number), offset));
+        }
+    }
+    keep_topics(groups, |_| true);
 }
 
 /// Fails on an error, unless the group or the topic was just deleted.

@@ -77,3 +77,17 @@ fn an_adoption_keeps_the_user_of_dead_letters_or_refuses() {
     let kept = settings(&target, "workers");
     assert!(kept == settings(&source.broker, "workers") && kept.iter().any(|value| value.contains("User:alice")), "{kept:?}");
 }
+
+#[test]
+fn a_cluster_that_is_not_finalized_refuses_dead_letters_before_it_gets_anything() {
+    let ((source, _), target) = (source("letters-level"), crate::golden_folders::start("letters-level-target", 5));
+    // The old cluster has a group `workers` and a topic `jobs` of its own.
+    source.broker.print(&words(&SET_UP.replace("workers", "others")));
+    create(&source.broker);
+    let (topics, place) = (target.print(&words("topic list")), place(&source.broker));
+    for line in [restore(&place, "--exclude-topic jobs"), vec!["adopt", "--from", &source.broker.address]] {
+        let said = target.sentence(&line, 1);
+        assert!(said.contains("others") && said.contains("Run `ottla cluster finalize`"), "{said}");
+        assert_eq!(target.print(&words("topic list")), topics);
+    }
+}

@@ -36,7 +36,7 @@ pub(super) fn run(options: &Options, print: &Print) -> Result<()> {
     ] {
         findings.extend(found.unwrap_or_else(|error| vec![(what.to_owned(), error.to_string())]));
     }
-    findings.push(("topic ids, leader epochs, transactional ids".into(), "restart each client with Ottla's address".into()));
+    findings.push(("leader epochs, transactional ids".into(), "restart each client with Ottla's address".into()));
     findings.push(("the brokers' files, delegation tokens".into(), "see `ottla config check FILE`; create new tokens".into()));
     let (mut behind, mut report) = (Section::new("left_behind", &["left behind", "why"]), Report::default());
     findings.into_iter().for_each(|(what, why)| behind.row(vec![what.into(), why.into()]));

@@ -2,7 +2,8 @@
 //! undone. The command may run beside `ottla adopt`, because an import takes each batch once.
 
 use super::copier::{Copier, Share, shares};
-use super::survey::{Clusters, NOTHING_ADOPTED, Options, Pair, REMEDY, Survey, origin};
+use super::offsets::{marked, remove_gone, unmark};
+use super::survey::{Clusters, NOTHING_ADOPTED, Options, Pair, REMEDY, Survey, ids, or_nothing, origin};
 use crate::cluster::{Cluster, Extents};
 use crate::error::{Result, some_of};
 use crate::groups::{ActiveGroups, Groups, Pending, keep_topics};
@@ -11,8 +12,7 @@ use crate::topics::Topic;
 use ottla_client::{LATEST, Resource, TopicPartition};
 use ottla_core::ids::Offset;
 use ottla_core::protocol::ErrorCode;
-use ottla_core::security::SCHEMAS_TOPIC;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 #[derive(Debug, clap::Args)]
@@ -40,11 +40,13 @@ impl Finish {
         }
         self.options = self.options.with_source()?;
         let clusters = &mut self.options.clusters();
+        clusters.require_level()?;
         let survey = self.align(clusters)?;
         let partitions: Vec<_> = survey.partitions().into_iter().map(|(_, at)| at).collect();
         let extents = clusters.source.retry(|source| source.extents(&partitions))?;
         eprintln!("Watching the source for {} ms.", self.quiet_ms);
         std::thread::sleep(Duration::from_millis(self.quiet_ms.into()));
+        self.require_same_topics(clusters, &survey)?;
         require_rest(&mut clusters.source, &extents)?;
         clusters.source.retry(|source| require_no_transaction(source, &extents))?;
         let (threads, progress) = (self.options.threads, Progress::new("copied"));
@@ -54,13 +56,15 @@ impl Finish {
         let mut compacted = survey.partitions();
         compacted.retain(|(pair, _)| pair.original.is_compacted() && !self.skip_verify);
         super::status::require_equal(&self.options, &compacted)?;
-        self.active.check("in Ottla", &clusters.target.set_offsets(&groups)?)?;
+        self.active.check("in Ottla", &remove_gone(&mut clusters.target, &groups, &survey)?)?;
+        self.active.check("in Ottla", &clusters.target.set_offsets(&marked(groups.clone()))?)?;
         copy_the_rest(clusters)?;
         threads.map(&partitions, || self.options.clusters(), |clusters, at| end_import(clusters, at, extents[at].end))?;
-        require_rest(&mut clusters.source, &extents)?;
+        self.require_no_change(clusters, &survey, &extents, &groups)?;
+        self.active.check("in Ottla", &clusters.target.set_offsets(&groups)?)?;
         clusters.target.open(&survey.followed.iter().map(|pair| pair.copy.name.as_str()).collect::<Vec<_>>())?;
-        require_rest(&mut clusters.source, &extents)
-            .map_err(|error| format!("the topics are open, but may lack the newest records: {error}"))?;
+        self.require_no_change(clusters, &survey, &extents, &groups)
+            .map_err(|error| format!("the topics are open, but may lack the newest records or offsets: {error}"))?;
         eprintln!(
             "{} topics and {} groups have moved. Start the clients with Ottla's address.",
             survey.followed.len(),
@@ -77,18 +81,41 @@ impl Finish {
             clusters.target.align(original, copy)?;
             copy.partitions = original.partitions;
         }
-        // With other schemas under the same ids, consumers would misread the records.
-        let (schemas, taken): (Vec<_>, Vec<_>) =
-            survey.taken.iter().map(|topic| &topic.name).partition(|name| *name == SCHEMAS_TOPIC);
-        let missing = some_of(survey.new.iter().map(|topic| &topic.name).chain(schemas));
-        if !missing.is_empty() {
-            let remedy = "let `ottla adopt` copy them, or leave them out with --topic or --exclude-topic";
-            return Err(format!("these topics of the source are not being adopted: {missing}; {remedy}").into());
-        }
-        if !taken.is_empty() {
-            warn(format!("these topics are open in Ottla already, and get nothing from the source: {}", some_of(taken)));
+        survey.require_copies()?;
+        clusters.require_none_left(&survey)?;
+        if !survey.taken.is_empty() {
+            let taken = some_of(survey.taken.iter().map(|topic| &topic.name));
+            warn(format!("these topics are open in Ottla already, and get nothing from the source: {taken}"));
         }
         Ok(survey)
+    }
+
+    /// Fails if either cluster has other topics than in the survey, or the source has other partitions or settings.
+    fn require_same_topics(&self, clusters: &mut Clusters, survey: &Survey) -> Result<()> {
+        let selection = &self.options.selection;
+        let (mut originals, own_ids) = (clusters.source.topics(selection)?, ids(&clusters.target.topics(selection)?));
+        let mut changed = Vec::new();
+        for before in survey.originals() {
+            let now = originals.remove(&before.name).map(|now| Topic { replicas: before.replicas, ..now });
+            if now.as_ref() != Some(before) || own_ids.get(&before.name) != survey.own_ids.get(&before.name) {
+                changed.push(before.name.clone());
+            }
+        }
+        let changed = some_of(changed.into_iter().chain(originals.into_keys()));
+        if changed.is_empty() {
+            return Ok(());
+        }
+        Err(format!("these topics were created, deleted or changed while the command ran: {changed}").into())
+    }
+
+    /// Fails if the source has topics, partitions, records or offsets that the command has not copied.
+    fn require_no_change(&self, clusters: &mut Clusters, survey: &Survey, extents: &Extents, groups: &Groups) -> Result<()> {
+        self.require_same_topics(clusters, survey)?;
+        let now = self.groups(&mut clusters.source, survey)?;
+        let differs = |id: &&String| now.get(*id).map(|it| &it.offsets) != groups.get(*id).map(|it| &it.offsets);
+        let moved: BTreeSet<String> = now.keys().chain(groups.keys()).filter(differs).cloned().collect();
+        self.active.check("at the source", &Vec::from_iter(moved))?;
+        require_rest(&mut clusters.source, extents)
     }
 
     fn catch_up(&self, share: &Share, extents: &Extents, progress: &Progress) -> Result<()> {
@@ -145,6 +172,9 @@ impl Finish {
         if !ends()?.into_values().map(Offset).eq(ended) {
             return Err(growing.into());
         }
+        for id in unmark(&mut target(), |topic| copies.contains_key(topic))? {
+            warn(format!("group {id} is in use in Ottla, so its offsets lack the metadata of the source"));
+        }
         target().open(&copies.keys().map(String::as_str).collect::<Vec<_>>())?;
         eprintln!("{} topics are open for producers.", copies.len());
         Ok(())
@@ -174,17 +204,8 @@ fn require_no_transaction(source: &mut Cluster, extents: &Extents) -> Result<()>
     Ok(())
 }
 
-/// Copies ACLs, quotas and the settings of groups. A hosted Kafka may not show them; that must not hold up the records.
+/// Copies ACLs, quotas and the settings of groups.
 fn copy_the_rest(clusters: &mut Clusters) -> Result<()> {
-    fn or_nothing<T: Default>(what: &str, read: Result<T>) -> Result<T> {
-        match read {
-            Err(crate::error::Error::Cluster(failure)) if !failure.may_pass() => {
-                warn(format!("the source's {what} stay behind: {failure}"));
-                Ok(T::default())
-            }
-            read => read,
-        }
-    }
     for (user, why) in or_nothing("users", super::dry_run::of_users(clusters))? {
         warn(format!("Ottla lacks {user}: {why}"));
     }

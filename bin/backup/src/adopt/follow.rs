@@ -2,17 +2,16 @@
 //! It outlasts failures of both clusters, and ends when `ottla adopt finish` has opened the topics.
 
 use super::copier::{Copier, Share, shares};
-use super::survey::{Clusters, Options, Pair, REMEDY, Survey};
+use super::survey::{Clusters, Options, Pair, REMEDY, Survey, ids};
 use crate::cluster::{Cluster, Offsets};
 use crate::error::{Result, some_of};
-use crate::groups::{Pending, keep_topics};
 use crate::parallel::locked;
 use crate::progress::{size, warn};
 use crate::target::Replication;
 use crate::topics::Topic;
-use ottla_client::{LATEST, TopicPartition};
+use ottla_client::LATEST;
 use ottla_core::security::{Acl, AclFilter};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -27,8 +26,8 @@ struct Follower<'a> {
     clusters: Clusters,
     /// The source's ACLs at the last look.
     acls: BTreeSet<Acl>,
-    /// The topics that this run has followed.
-    followed: BTreeSet<String>,
+    /// The topics that this run has followed, with the ids of their copies.
+    followed: BTreeMap<String, String>,
     last_line: String,
 }
 
@@ -38,7 +37,7 @@ pub(super) fn run(options: &Options, replication: Replication) -> Result<()> {
     let survey = follower.begin()?;
     let shared: Vec<Mutex<Share>> = (0..options.threads.count()).map(|_| Mutex::default()).collect();
     let (is_over, bytes) = (AtomicBool::new(false), AtomicU64::new(0));
-    std::thread::scope(|scope| {
+    let last = std::thread::scope(|scope| {
         for share in &shared {
             scope.spawn(|| {
                 let mut copier = Copier::new(options.clusters());
@@ -48,9 +47,15 @@ pub(super) fn run(options: &Options, replication: Replication) -> Result<()> {
                 }
             });
         }
-        follower.follow(survey, &shared, &bytes);
+        let last = follower.follow(survey, &shared, &bytes);
         is_over.store(true, Ordering::Relaxed);
+        last
     });
+    let replaced = last.taken.iter().filter(|it| follower.followed.contains_key(&it.name) && !follower.is_own(&last, &it.name));
+    let replaced = some_of(replaced.map(|topic| &topic.name));
+    if !replaced.is_empty() {
+        return Err(format!("the adoption has ended without {replaced}: other topics have replaced those copies").into());
+    }
     eprintln!("The adoption is finished.");
     Ok(())
 }
@@ -60,6 +65,7 @@ impl Follower<'_> {
     fn begin(&mut self) -> Result<Survey> {
         self.clusters.target.require_super_user()?;
         let survey = self.clusters.survey(&self.options.selection)?;
+        self.clusters.require_level()?;
         if survey.stopped.is_empty() {
             self.options.selection.check("the source", survey.originals())?;
         }
@@ -74,7 +80,8 @@ impl Follower<'_> {
         Ok(survey)
     }
 
-    fn follow(&mut self, mut survey: Survey, shared: &[Mutex<Share>], bytes: &AtomicU64) {
+    /// Returns the last survey.
+    fn follow(&mut self, mut survey: Survey, shared: &[Mutex<Share>], bytes: &AtomicU64) -> Survey {
         let or_warn =
             |what: &str, outcome: Result<()>| outcome.unwrap_or_else(|error| warn(format!("{what} have to wait: {error}")));
         while !self.is_finished(&survey) {
@@ -87,6 +94,7 @@ impl Follower<'_> {
             std::thread::sleep((4 * began.elapsed()).clamp(REST_MIN, REST_MAX));
             survey = self.next_survey();
         }
+        survey
     }
 
     fn next_survey(&mut self) -> Survey {
@@ -94,7 +102,7 @@ impl Follower<'_> {
             // The source may be switched off right after the finish, so Ottla alone has to show that.
             let copies = self.clusters.target.topics(&self.options.selection).unwrap_or_default();
             let is_open = copies.values().all(|copy| super::survey::origin(copy).is_none());
-            let own = Survey { taken: copies.into_values().collect(), ..Survey::default() };
+            let own = Survey { own_ids: ids(&copies), taken: copies.into_values().collect(), ..Survey::default() };
             if is_open && self.is_finished(&own) {
                 return own;
             }
@@ -109,7 +117,12 @@ impl Follower<'_> {
     fn is_finished(&self, survey: &Survey) -> bool {
         survey.followed.is_empty()
             && survey.stopped.is_empty()
-            && survey.taken.iter().any(|topic| self.followed.contains(&topic.name))
+            && survey.taken.iter().any(|topic| self.is_own(survey, &topic.name))
+    }
+
+    /// Whether Ottla's topic of this name is the copy that this run has followed. A client may have created another one.
+    fn is_own(&self, survey: &Survey, name: &str) -> bool {
+        self.followed.get(name).is_some_and(|id| survey.own_ids.get(name) == Some(id))
     }
 
     fn copy_topics(&mut self, survey: &mut Survey) -> Result<()> {
@@ -124,18 +137,19 @@ impl Follower<'_> {
             .extend(options.threads.map(&survey.new, || Cluster::target(&options.reach), create)?.into_iter().flatten());
         survey.followed.sort_by(|one, other| one.copy.name.cmp(&other.copy.name));
         for Pair { original, copy } in &survey.followed {
-            self.followed.insert(copy.name.clone());
+            self.followed.insert(copy.name.clone(), copy.id.clone());
             self.clusters
                 .target
                 .align(original, copy)
                 .unwrap_or_else(|error| warn(format!("a copy differs from its original: {error}")));
         }
         for (name, why) in &survey.stopped {
-            self.followed.insert(name.clone());
+            self.followed.insert(name.clone(), survey.own_ids[name].clone());
             warn(format!("topic {name} has stopped: {why}; {REMEDY}"));
         }
-        for topic in survey.taken.iter().filter(|topic| !self.followed.contains(&topic.name)) {
-            warn(format!("Ottla has a topic {} already, so the command leaves it out", topic.name));
+        for topic in survey.taken.iter().filter(|topic| !self.is_own(survey, &topic.name)) {
+            let remedy = if survey.has_moved(topic) { "" } else { "; to adopt it, delete it in Ottla" };
+            warn(format!("Ottla has a topic {} already, so the command leaves it out{remedy}", topic.name));
         }
         Ok(())
     }
@@ -165,21 +179,8 @@ impl Follower<'_> {
         Ok(ends)
     }
 
-    /// Moves offsets only forward, so that a late turn of this loop can't undo the work of `finish` or of a consumer.
     fn copy_offsets(&mut self, survey: &Survey, ends: &Offsets) -> Result<()> {
-        let (mut groups, present) =
-            self.clusters.retry(|it| Ok((it.source.groups(Pending::Ignore)?, it.target.groups(Pending::Ignore)?)))?;
-        for (id, group) in &mut groups {
-            for (topic, offsets) in &mut group.offsets {
-                offsets.retain(|partition, (offset, _)| {
-                    let own = present.get(id).and_then(|own| own.offsets.get(topic)?.get(partition));
-                    let end = ends.get(&TopicPartition::new(&topic.into(), *partition));
-                    own.is_none_or(|(own, _)| *own < *offset) && end.is_some_and(|end| *offset <= *end)
-                });
-            }
-        }
-        keep_topics(&mut groups, |topic| survey.follows(topic));
-        for id in self.clusters.target.set_offsets(&groups)? {
+        for id in super::offsets::follow(&mut self.clusters, self.options, survey, ends)? {
             warn(format!("group {id} is in use in Ottla, so it does not get the offsets of the source"));
         }
         Ok(())

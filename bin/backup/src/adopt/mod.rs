@@ -8,6 +8,7 @@ mod copier;
 mod dry_run;
 mod finish;
 mod follow;
+mod offsets;
 mod status;
 mod survey;
 
@@ -46,7 +47,8 @@ pub struct Adopt {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Show how far each partition is behind its source. The command fails if a partition has stopped.
+    /// Show how far each partition is behind its source. The command fails if a partition has stopped, or if Ottla has another
+    /// topic under the name of one.
     #[command(after_help = "Example:\n  ottla adopt status")]
     Status {
         #[command(flatten)]
@@ -54,7 +56,7 @@ enum Command {
         #[command(flatten)]
         print: Print,
     },
-    /// Read all copied records from both clusters, and compare them.
+    /// Read all copied records from both clusters, and compare them. The command also fails if a topic or a partition has no copy.
     #[command(after_help = "Example:\n  ottla adopt verify --topic orders")]
     Verify(Options),
     /// Copy the rest, and open the topics for producers. Stop the source's clients first.

@@ -19,7 +19,8 @@ pub(super) fn lag(original: &Range<i64>, copy_end: i64) -> i64 {
 }
 
 pub(super) fn show(options: &Options, print: &Print) -> Result<()> {
-    let survey = options.clusters().survey(&options.selection)?;
+    let mut clusters = options.clusters();
+    let survey = clusters.survey(&options.selection)?;
     let partitions = survey.partitions();
     let positions = options.threads.map(&partitions, || options.clusters(), |it, (_, at)| it.retry(|it| it.position(at)))?;
     let mut section = Section::new("partitions", &["topic", "partition", "source end", "copy end", "lag", "state"]);
@@ -48,18 +49,19 @@ pub(super) fn show(options: &Options, print: &Print) -> Result<()> {
         .iter()
         .filter(|pair| pair.copy.partitions < pair.original.partitions)
         .map(|pair| (&pair.copy.name, "lacks partitions"));
+    let open = |topic| if survey.has_moved(topic) { "open in Ottla" } else { "name is taken" };
     let others = survey
         .new
         .iter()
         .map(|topic| (&topic.name, "not copied"))
-        .chain(survey.taken.iter().map(|topic| (&topic.name, "open in Ottla")));
+        .chain(survey.taken.iter().map(|topic| (&topic.name, open(topic))));
     for (name, state) in survey.stopped.keys().map(|name| (name, "stopped")).chain(grown).chain(others) {
         section.row(vec![name.as_str().into(), Cell::None, Cell::None, Cell::None, Cell::None, state.into()]);
     }
     let mut report = Report::default();
     report.add(section);
     print.report(&report)?;
-    if stopped.is_empty() { Ok(()) } else { Err(format!("{}; {REMEDY}", some_of(stopped)).into()) }
+    if stopped.is_empty() { clusters.require_none_left(&survey) } else { Err(format!("{}; {REMEDY}", some_of(stopped)).into()) }
 }
 
 pub(super) fn verify(options: &Options) -> Result<()> {
@@ -71,6 +73,8 @@ pub(super) fn verify(options: &Options) -> Result<()> {
     let behind = originals.iter().map(|(at, original)| lag(original, copies[at].end)).fold(0, i64::saturating_add);
     let records = require_equal(options, &partitions)?;
     survey.require_none_stopped()?;
+    survey.require_copies()?;
+    clusters.require_none_left(&survey)?;
     Ok(print(&format!("{records} records in {} partitions are equal. The lag was {behind}.\n", names.len()))?)
 }
 

@@ -1,10 +1,11 @@
 //! The two clusters of an adoption, and how their topics relate.
 
 use crate::cluster::Cluster;
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, some_of};
 use crate::parallel::Threads;
+use crate::progress::warn;
 use crate::topics::{Selection, Topic};
-use ottla_client::{Client, ClientFile, Retries, TopicPartition};
+use ottla_client::{Client, ClientFile, LATEST, Retries, TopicPartition};
 use ottla_tools::cli::{Reach, host_and_port, print_notice};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -53,11 +54,35 @@ pub(super) struct Survey {
     pub stopped: BTreeMap<String, &'static str>,
     /// Ottla has another topic of this name, or has finished its adoption.
     pub taken: Vec<Topic>,
+    /// The ids of Ottla's topics.
+    pub own_ids: BTreeMap<String, String>,
 }
 
 /// The id of the original and the source's address, if the topic is being adopted.
 pub(super) fn origin(copy: &Topic) -> Option<(&str, &str)> {
-    copy.import()?.strip_prefix("adopt ")?.split_once(' ')
+    let mut words = copy.import()?.strip_prefix("adopt ")?.split(' ');
+    words.next().zip(words.next())
+}
+
+/// Whether the copy has asked for the id of its original. Those of earlier releases have not.
+pub(super) fn keeps_id(copy: &Topic) -> bool {
+    copy.import().is_some_and(|origin| origin.contains(" id="))
+}
+
+/// The ids of these topics by their names.
+pub(super) fn ids(topics: &BTreeMap<String, Topic>) -> BTreeMap<String, String> {
+    topics.values().map(|topic| (topic.name.clone(), topic.id.clone())).collect()
+}
+
+/// The result of a request that a hosted Kafka may refuse. That must not hold up the records.
+pub(super) fn or_nothing<T: Default>(what: &str, read: Result<T>) -> Result<T> {
+    match read {
+        Err(Error::Cluster(failure)) if !failure.may_pass() => {
+            warn(format!("the source's {what} stay behind: {failure}"));
+            Ok(T::default())
+        }
+        read => read,
+    }
 }
 
 impl Options {
@@ -67,9 +92,10 @@ impl Options {
         Clusters { source: Cluster::new(source), target: Cluster::target(&self.reach) }
     }
 
-    /// The setting `ottla.import` for a copy of this topic.
+    /// The setting `ottla.import` for a copy of this topic. With `id=`, the copy gets the id of its original, unless Ottla has
+    /// had that id. Queries of `ottla sql` go on only in a topic with the same id.
     pub(super) fn origin_of(&self, original: &Topic) -> String {
-        format!("adopt {} {}", original.id, self.from.join(","))
+        format!("adopt {0} {1} id={0}", original.id, self.from.join(","))
     }
 
     /// Takes the source's address from the copies, unless the user has named it.
@@ -91,7 +117,8 @@ impl Options {
 impl Clusters {
     /// Retries.
     pub(super) fn survey(&mut self, selection: &Selection) -> Result<Survey> {
-        let (mut copies, mut survey) = (self.target.topics(selection)?, Survey::default());
+        let mut copies = self.target.topics(selection)?;
+        let mut survey = Survey { own_ids: ids(&copies), ..Survey::default() };
         let originals =
             self.source.topics(selection).map_err(|error| format!("the source (see --from and --from-config): {error}"))?;
         for (name, original) in originals {
@@ -108,6 +135,38 @@ impl Clusters {
         let orphans = copies.into_iter().filter(|(_, copy)| origin(copy).is_some());
         survey.stopped.extend(orphans.map(|(name, _)| (name, "the source has deleted the topic")));
         Ok(survey)
+    }
+
+    /// Fails if Ottla has to be finalized before it can take all that the source has.
+    pub(super) fn require_level(&mut self) -> Result<()> {
+        self.target.require_level(|| or_nothing("settings of groups", self.source.settings()), false)
+    }
+
+    /// Fails if a topic is open in Ottla, and lacks records of the source's topic of that name.
+    pub(super) fn require_none_left(&mut self, survey: &Survey) -> Result<()> {
+        let others = some_of(survey.taken.iter().filter(|topic| !survey.has_moved(topic)).map(|topic| &topic.name));
+        if !others.is_empty() {
+            return Err(format!(
+                "Ottla has other topics under these names, so those of the source are not being adopted: {others}; stop the clients \
+                 that create them and delete them in Ottla, or leave them out with --exclude-topic"
+            )
+            .into());
+        }
+        if survey.taken.is_empty() {
+            return Ok(());
+        }
+        let partitions: Vec<_> = survey.taken.iter().flat_map(Topic::partitions).collect();
+        let (originals, copies) = self.retry(|it| {
+            let known = it.target.load_leaders(None)?;
+            let shared: Vec<_> = partitions.iter().filter(|at| known.contains_key(at)).cloned().collect();
+            Ok((it.source.offsets(&partitions, LATEST)?, it.target.offsets(&shared, LATEST)?))
+        })?;
+        let grown = some_of(partitions.iter().filter(|at| originals[*at] > copies.get(*at).copied().unwrap_or(0)));
+        if grown.is_empty() {
+            return Ok(());
+        }
+        let remedy = "delete the topic in Ottla to copy it again, or leave it out with --exclude-topic";
+        Err(format!("the source has further records in {grown}, which is open in Ottla already; {remedy}").into())
     }
 
     /// As [`Cluster::retry`].
@@ -136,6 +195,23 @@ impl Survey {
 
     pub(super) fn originals(&self) -> impl Iterator<Item = &Topic> + Clone {
         self.new.iter().chain(self.followed.iter().map(|pair| &pair.original)).chain(&self.taken)
+    }
+
+    /// Whether Ottla's topic of this name is a finished copy of this one.
+    pub(super) fn has_moved(&self, original: &Topic) -> bool {
+        self.own_ids.get(&original.name) == Some(&original.id)
+    }
+
+    /// Fails if a topic or a partition of the source has no copy.
+    pub(super) fn require_copies(&self) -> Result<()> {
+        let grown = self.followed.iter().filter(|pair| pair.copy.partitions < pair.original.partitions);
+        let grown = grown.map(|pair| format!("the new partitions of {}", pair.copy.name));
+        let missing = some_of(self.new.iter().map(|topic| topic.name.clone()).chain(grown));
+        if missing.is_empty() {
+            return Ok(());
+        }
+        let remedy = "let `ottla adopt` copy them, or leave them out with --topic or --exclude-topic";
+        Err(format!("these topics of the source are not being adopted: {missing}; {remedy}").into())
     }
 
     pub(super) fn require_none_stopped(&self) -> Result<()> {

@@ -1,0 +1,132 @@
+//! Keeps the offsets of groups in Ottla like those of the source.
+//!
+//! Consumers may read the copies and commit offsets of their own. So until the topics open, the metadata of a copied offset begins
+//! with [`MARK`]. Only such an offset goes back, or goes away when the source no longer has it.
+
+use super::survey::{Clusters, Options, Survey, keeps_id, origin};
+use crate::cluster::{Cluster, Offsets};
+use crate::error::{Result, some_of};
+use crate::groups::{Groups, IN_USE, Pending, keep_offsets};
+use crate::progress::warn;
+use ottla_client::TopicPartition;
+use ottla_core::protocol::ErrorCode;
+use std::collections::BTreeSet;
+
+const MARK: &str = "ottla-adopt:";
+/// The default of `offset.metadata.max.bytes`. Metadata that leaves no room for the mark comes only with `finish`.
+const METADATA_BYTES: usize = 4_096;
+
+/// The same offsets with the mark.
+pub(super) fn marked(mut groups: Groups) -> Groups {
+    for (_, metadata) in groups.values_mut().flat_map(|group| group.offsets.values_mut()).flat_map(|all| all.values_mut()) {
+        *metadata = format!("{MARK}{}", if MARK.len() + metadata.len() <= METADATA_BYTES { metadata.as_str() } else { "" });
+    }
+    groups
+}
+
+/// Takes the mark off the offsets of these topics. Returns the groups that are in use.
+pub(super) fn unmark(target: &mut Cluster, is_chosen: impl Fn(&str) -> bool) -> Result<Vec<String>> {
+    let mut groups = target.retry(|target| target.groups(Pending::Ignore))?;
+    keep_offsets(&mut groups, |_, at, (_, metadata)| {
+        let Some(plain) = metadata.strip_prefix(MARK) else { return false };
+        *metadata = plain.to_owned();
+        is_chosen(&at.topic)
+    });
+    target.set_offsets(&groups)
+}
+
+/// One turn of `ottla adopt`. An offset beyond the end of a copy becomes that end. Returns the groups that are in use.
+pub(super) fn follow(clusters: &mut Clusters, options: &Options, survey: &Survey, ends: &Offsets) -> Result<Vec<String>> {
+    let (mut groups, present) =
+        clusters.retry(|it| Ok((it.source.groups(Pending::Ignore)?, it.target.groups(Pending::Ignore)?)))?;
+    let mut gone = lacking(&present, &groups, survey);
+    keep_offsets(&mut gone, |_, _, (_, metadata)| metadata.starts_with(MARK));
+    if !gone.is_empty() {
+        // The offsets may have gone with their topic. Its copy then keeps them.
+        let later = clusters.survey(&options.selection)?;
+        keep_offsets(&mut gone, |_, at, _| later.follows(&at.topic));
+    }
+    let mut in_use = remove(&mut clusters.target, &gone, &groups, &present)?;
+    keep_offsets(&mut groups, |id, at, (offset, _)| {
+        let Some(end) = ends.get(at) else { return false };
+        let original = std::mem::replace(offset, *end.min(offset));
+        // The ends may be old, so an offset goes back only after that of the source has.
+        let own = present.get(id).and_then(|own| own.offset(at));
+        own.is_none_or(|(own, metadata)| *own < *offset || (original < *own && metadata.starts_with(MARK)))
+    });
+    if !groups.is_empty() {
+        in_use.extend(clusters.target.set_offsets(&marked(groups))?);
+        in_use.extend(undo_late_turn(clusters, options, survey)?);
+    }
+    Ok(in_use)
+}
+
+/// Gives the offsets of the source back to topics that `finish` has opened while this turn wrote older ones.
+fn undo_late_turn(clusters: &mut Clusters, options: &Options, survey: &Survey) -> Result<Vec<String>> {
+    let mut opened = clusters.target.topics(&options.selection)?;
+    opened.retain(|name, copy| survey.follows(name) && origin(copy).is_none());
+    if opened.is_empty() {
+        return Ok(Vec::new());
+    }
+    let mut late = clusters.target.retry(|target| target.groups(Pending::Ignore))?;
+    keep_offsets(&mut late, |_, at, (_, metadata)| opened.contains_key(at.topic.as_str()) && metadata.starts_with(MARK));
+    if late.is_empty() {
+        return Ok(Vec::new());
+    }
+    let groups = clusters.source.retry(|source| source.groups(Pending::Ignore));
+    let mut groups = groups.map_err(|error| format!("{error}; these groups may repeat records: {}", some_of(late.keys())))?;
+    keep_offsets(&mut groups, |id, at, _| late.get(id).is_some_and(|group| group.offset(at).is_some()));
+    clusters.target.set_offsets(&groups)
+}
+
+/// Removes the copied offsets that the source lacks. Returns the groups that are in use.
+pub(super) fn remove_gone(target: &mut Cluster, originals: &Groups, survey: &Survey) -> Result<Vec<String>> {
+    let present = target.retry(|target| target.groups(Pending::Ignore))?;
+    let mut gone = lacking(&present, originals, survey);
+    // Share groups have no metadata, and earlier releases set no mark.
+    let unmarked: BTreeSet<&str> =
+        survey.followed.iter().filter(|it| !keeps_id(&it.copy)).map(|it| it.copy.name.as_str()).collect();
+    keep_offsets(&mut gone, |id, at, (_, metadata)| {
+        metadata.starts_with(MARK) || (!present[id].has_members && (present[id].is_share || unmarked.contains(at.topic.as_str())))
+    });
+    remove(target, &gone, originals, &present)
+}
+
+/// The offsets in the followed topics that only Ottla has.
+fn lacking(present: &Groups, originals: &Groups, survey: &Survey) -> Groups {
+    let mut lacking = present.clone();
+    keep_offsets(&mut lacking, |id, at, _| {
+        let original = originals.get(id).filter(|original| original.is_share == present[id].is_share);
+        survey.follows(&at.topic) && original.is_none_or(|original| original.offset(at).is_none())
+    });
+    lacking
+}
+
+/// A share group loses its offsets in all partitions of a topic, so the caller sets the others afterwards.
+fn remove(target: &mut Cluster, gone: &Groups, originals: &Groups, present: &Groups) -> Result<Vec<String>> {
+    let mut in_use = Vec::new();
+    for (id, group) in gone {
+        let partitions: BTreeSet<TopicPartition> = group.places().map(|(at, _)| at).collect();
+        let is_deleted = originals.get(id).is_none_or(|original| original.is_share != group.is_share);
+        let outcome = if is_deleted && group.offsets == present[id].offsets {
+            target.client.delete_group(id)
+        } else if group.is_share {
+            let topics = partitions.iter().map(|at| at.topic.clone()).collect();
+            target.client.delete_share_offsets(id, &topics).and_then(|all| all.into_values().collect())
+        } else {
+            target.client.delete_offsets(id, &partitions).and_then(|all| all.into_values().collect())
+        };
+        match outcome {
+            Ok(()) => {
+                let places = some_of(group.places().map(|(at, offset)| format!("{offset} in {at}")));
+                warn(format!("group {id} loses offsets in Ottla, because the source lacks them: {places}"));
+            }
+            Err(failure) if failure.is(ErrorCode::GroupIdNotFound) => {}
+            Err(failure) if failure.is(ErrorCode::GroupSubscribedToTopic) || IN_USE.iter().any(|code| failure.is(*code)) => {
+                in_use.push(id.clone());
+            }
+            Err(failure) => return Err(failure.into()),
+        }
+    }
+    Ok(in_use)
+}
