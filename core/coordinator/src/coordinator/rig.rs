@@ -146,6 +146,13 @@ impl World {
         id
     }
 
+    /// Gives a topic one more partition.
+    pub fn add_partition(&mut self, id: TopicId) {
+        let log_id = self.cluster.next_log();
+        let partitions = vec![NewPartition { log_id, replicas: vec![BrokerId(1)] }];
+        self.command(Command::AddPartitions { id, partitions, origin: RequestId { incarnation: 1, number: log_id.0 } });
+    }
+
     /// The id of a topic.
     pub fn topic_id(&self, name: &str) -> TopicId {
         self.cluster.topic(name).expect("the test created it").id

@@ -39,11 +39,11 @@ pub fn begin(turn: &mut Turn<'_>) {
     turn.timers.set(Timer::Expiry, turn.context.now.monotonic.plus_ms(interval.max(1)));
 }
 
-/// Sets the timer for a new coordinator's first search. That comes at once if it must store the names of a share group's topics.
+/// Sets the timer for a new coordinator's first search. That comes at once if it must store what a share group knows of its topics.
 pub fn begin_first(groups: &Groups, turn: &mut Turn<'_>) {
     let cluster = turn.context.cluster;
     let lacks_names = |group: &Group| matches!(&group.members, Members::Share(members) if !known_topics::unnamed(cluster, members, &group.progress).is_empty());
-    if groups.groups.values().any(lacks_names) {
+    if groups.groups.values().any(|group| lacks_names(group) || !known_topics::unmarked(cluster, &group.progress).is_empty()) {
         turn.timers.set(Timer::Expiry, turn.context.now.monotonic.plus_ms(NEXT_TURN_MS));
     } else {
         begin(turn);
@@ -88,7 +88,8 @@ fn look_at(turn: &mut Turn<'_>, classic: &ClassicGroups, unknown: &UnknownTopics
                 }
                 known_topics::remember(turn, id, &group.progress, names.into_iter());
             }
-            return super::progress::expire(turn, id, group);
+            let unmarked = known_topics::unmarked(turn.context.cluster, &group.progress);
+            return known_topics::mark_old(turn, id, unmarked, EXPIRY_BYTES_PER_TURN) && super::progress::expire(turn, id, group);
         }
         (_, Some(live)) => (&|topic| live.keeps_offsets(topic), i64::MIN),
         (Members::Classic(value), None) => (&|_| false, value.current_state_timestamp),

@@ -8,12 +8,15 @@
 //! - When a group first meets a topic, each partition gets one. So a partition of a known topic is new if it has no state at all.
 //! - A topic's name gets one when no subscription tells any more that the group knows it. Its key is a hash of the name, far
 //!   above every log id, and its stamp is the time. Unlike the states of partitions, it outlives the topic.
+//!
+//! Earlier releases stored neither kind. If such a release has reset only some partitions of a topic, the others get their hidden
+//! states later, as far as they are certainly older than that reset.
 
 use super::Turn;
 use super::groups::Groups;
 use super::progress::{ProgressByLog, hidden, is_listed, write};
 use super::share::ShareGroup;
-use crate::controller::{ClusterState, TopicState};
+use crate::controller::{ClusterState, RequestId, TopicState};
 use crate::ids::LogId;
 use crate::limits::{CONSUMER_GROUP_BYTES_MAX, EXPIRY_BYTES_PER_TURN};
 use crate::sorted::SortedSet;
@@ -44,14 +47,44 @@ pub(super) fn known(groups: &Groups, cluster: &ClusterState, id: &str) -> impl F
 ///
 /// A full turn omits the rest, which then begin at 0: that loses no record.
 pub(super) fn meet<'a>(groups: &Groups, turn: &mut Turn<'_>, id: &str, topics: impl Iterator<Item = &'a TopicState>) {
-    let is_known = known(groups, turn.context.cluster, id);
-    let partitions = topics.filter(|topic| !is_known(topic)).flat_map(|topic| &topic.partitions);
-    for partition in partitions.filter(|partition| !groups.progress(id).contains_key(&partition.log_id)) {
-        if turn.bytes() >= CONSUMER_GROUP_BYTES_MAX {
-            return;
+    let (is_known, stored) = (known(groups, turn.context.cluster, id), groups.progress(id));
+    let old = |topic: &'a TopicState| {
+        stateless(stored, topic, if is_known(topic) { older_than_reset(stored, topic) } else { topic.partitions.len() })
+    };
+    mark_old(turn, id, topics.flat_map(old), CONSUMER_GROUP_BYTES_MAX);
+}
+
+/// Returns whether all marks were written before the turn had so many bytes.
+pub(super) fn mark_old(turn: &mut Turn<'_>, id: &str, logs: impl IntoIterator<Item = LogId>, bytes_max: usize) -> bool {
+    for log_id in logs {
+        if turn.bytes() >= bytes_max {
+            return false;
         }
-        write(turn, id, partition.log_id, Some(&hidden(0)));
+        write(turn, id, log_id, Some(&hidden(0)));
     }
+    true
+}
+
+/// The logs without a state among the first partitions of a topic.
+fn stateless(stored: &ProgressByLog, topic: &TopicState, partitions: usize) -> impl Iterator<Item = LogId> {
+    topic.partitions[..partitions].iter().map(|partition| partition.log_id).filter(|log_id| !stored.contains_key(log_id))
+}
+
+/// The number of partitions that certainly existed when the reset of an earlier release introduced this topic to the group.
+///
+/// A subscription would have left a state in each partition. If the topic has ever grown, those after the first state may be new.
+fn older_than_reset(stored: &ProgressByLog, topic: &TopicState) -> usize {
+    let first = topic.partitions.iter().position(|partition| is_listed(stored, partition.log_id));
+    let first = first.filter(|first| stored[&topic.partitions[*first].log_id].is_unchecked_reset());
+    first.map_or(0, |first| if topic.grown_by == RequestId::default() { topic.partitions.len() } else { first })
+}
+
+/// The old partitions that the resets of an earlier release have left without a state.
+pub(super) fn unmarked(cluster: &ClusterState, stored: &ProgressByLog) -> Vec<LogId> {
+    let reset = stored.iter().filter(|(_, state)| state.is_unchecked_reset());
+    let ids: SortedSet<_> = reset.filter_map(|(log_id, _)| Some(cluster.partition_of(*log_id)?.0)).collect();
+    let topics = ids.into_iter().filter_map(|id| cluster.topic_by_id(id));
+    topics.flat_map(|topic| stateless(stored, topic, older_than_reset(stored, topic))).collect()
 }
 
 /// Stores that the group knows these names. Beyond [`NAMES_MAX`], it forgets the oldest ones.

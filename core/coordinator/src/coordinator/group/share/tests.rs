@@ -104,6 +104,41 @@ fn an_idle_group_of_an_earlier_release_knows_its_topic_after_a_recreation() {
 }
 
 #[test]
+fn the_partitions_that_the_reset_of_an_earlier_release_left_out_follow_the_setting() {
+    // -1 leaves the start to `share.auto.offset.reset`. Only in a topic that has grown, a later partition may be new.
+    let cases = [(0, false, [5, -1, -1]), (1, false, [-1, 5, -1]), (0, true, [5, 0, 0]), (1, true, [-1, 5, 0])];
+    for ((reset, has_grown, expected), pause_ms) in cases.into_iter().flat_map(|case| [(case, 0), (case, 10)]) {
+        let rig = &mut rig();
+        rig.world.delete_topic(rig.world.topic_id("t"));
+        let id = rig.world.create_topic("t", if has_grown { 2 } else { 3 });
+        if has_grown {
+            rig.world.add_partition(id);
+        }
+        let log = |rig: &mut Rig, partition| rig.world.context().cluster.log_of("t", partition).expect("it exists");
+        let log_id = log(rig, reset);
+        let value = Some(Progress::at(5).stamped(7, -1).encode());
+        let offset = CoordinatorRecord { key: ProgressRecord::key("g", log_id), value };
+        rig.load_foreign(vec![Records(&"g".into()).epoch(Some(ShareGroupMetadataValue::default())), offset]);
+        // The coordinator's first search comes before the first worker, or after it.
+        if pause_ms > 0 {
+            rig.pass(pause_ms);
+            rig.world.add_partition(id);
+        }
+        send(rig, beat("a", 0));
+        let fetched = ProgressAction::Store { log_id, expected: 7, progress: Progress::at(5).stamped(9, 0) };
+        assert!(progress(rig, fetched).is_ok());
+        if pause_ms == 0 {
+            rig.world.add_partition(id);
+        }
+        let starts = [0, 1, 2, 3].map(|partition| {
+            let log_id = log(rig, partition);
+            progress(rig, ProgressAction::Load(log_id)).expect("a member subscribes")[&log_id].end
+        });
+        assert_eq!((&starts[..3], starts[3]), (&expected[..], 0), "reset {reset}, grown {has_grown}, pause {pause_ms}");
+    }
+}
+
+#[test]
 fn a_long_group_id_does_not_multiply_the_bytes_of_a_heartbeat() {
     let (rig, group_id) = (&mut rig(), Text::from("g".repeat(32_000)));
     for round in 0..3 {
