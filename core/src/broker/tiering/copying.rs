@@ -129,13 +129,7 @@ impl Broker {
             if mutant.is(Mutant::UploadPassesStable) { raft.high_watermark() } else { partition.last_stable_offset(raft) };
         let base = remote.end().max(raft.proposed_start());
         let expired = || {
-            log.expired_with_import(
-                partition.imported_end(),
-                now.wall.0,
-                (settings.local_ms, settings.local_bytes),
-                stable,
-                mutant,
-            )
+            log.expired_locally(partition.imported_end(), now.wall.0, (settings.local_ms, settings.local_bytes), stable, mutant)
         };
         let end = log.ends_after(base).next().or_else(|| expired().filter(|_| reach == Reach::Expired));
         let end = end.filter(|end| base < *end && *end <= stable)?;

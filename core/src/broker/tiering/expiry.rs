@@ -45,7 +45,7 @@ impl Broker {
         } else {
             remote.gap_or_end(log.log_start())
         };
-        let local = log.expired_with_import(
+        let local = log.expired_locally(
             partition.imported_end(),
             now.wall.0,
             (settings.local_ms, settings.local_bytes),

@@ -164,6 +164,19 @@ fn each_record_is_found_by_offset_and_by_time_also_after_a_restart() {
 }
 
 #[test]
+fn a_record_of_the_future_leaves_the_disk_with_the_next_segment_that_expires() {
+    let mut world = World::new(1);
+    assert_eq!(set(&mut world.rig, "local.retention.bytes=-2 local.retention.ms=5000"), None);
+    let now = world.rig.now.wall.0 - START_MS;
+    [now + 3_000_000].into_iter().chain([now; 12]).for_each(|time| world.put(0, time, BatchBuilder::new()));
+    world.run(1_000);
+    assert_eq!(world.offsets([-2, -4]), [0, 0]);
+    world.run(6_000);
+    assert_eq!(world.offsets([-2, -4]), [0, 13]);
+    assert_eq!(first_offset(&world.fetch(0)), Some(0));
+}
+
+#[test]
 fn deleted_records_leave_the_answers_and_the_store() {
     let mut world = World::filled();
     assert_eq!(world.delete(3), 3);

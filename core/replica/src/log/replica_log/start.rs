@@ -71,6 +71,33 @@ impl ReplicaLog {
         &self,
         imported: Offset,
         now_ms: i64,
+        limits: (i64, i64),
+        end: Offset,
+        mutant: Mutant,
+    ) -> Option<Offset> {
+        self.expired_with(|max_timestamp, next| max_timestamp < 0 && next <= imported, now_ms, limits, end, mutant)
+    }
+
+    /// The same for the local copies of remote segments. A segment with a record of the future also goes together with the next
+    /// one that expires. Otherwise it would keep all later ones on the disk.
+    #[doc(hidden)]
+    pub fn expired_locally(
+        &self,
+        imported: Offset,
+        now_ms: i64,
+        limits: (i64, i64),
+        end: Offset,
+        mutant: Mutant,
+    ) -> Option<Offset> {
+        let follows = |max_timestamp: i64, next: Offset| max_timestamp > now_ms || max_timestamp < 0 && next <= imported;
+        self.expired_with(follows, now_ms, limits, end, mutant)
+    }
+
+    /// `follows` tells by a segment's highest timestamp and its end whether it goes together with the next one that expires.
+    fn expired_with(
+        &self,
+        follows: impl Fn(i64, Offset) -> bool,
+        now_ms: i64,
         (ms, bytes): (i64, i64),
         end: Offset,
         mutant: Mutant,
@@ -89,8 +116,7 @@ impl ReplicaLog {
             let is_old = ms >= 0 && max_timestamp >= 0 && now_ms.saturating_sub(max_timestamp) > ms;
             let is_excess = bytes >= 0 && excess > 0 && length <= excess;
             let is_due = is_empty || next <= start || is_old || is_excess;
-            let may_be_gap = max_timestamp < 0 && next <= imported;
-            if next > end || !(is_due || may_be_gap) {
+            if next > end || !(is_due || follows(max_timestamp, next)) {
                 break;
             }
             excess = excess.saturating_sub(length);
