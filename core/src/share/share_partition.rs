@@ -38,8 +38,8 @@ pub(crate) struct SharePartition {
     pub(crate) letters: Letters,
     /// Why the last attempt to write dead letters has failed.
     pub(crate) stall: Option<String>,
-    /// The offset of a letter that is too large, and the topic's limit at that time. Another attempt would only cost time.
-    pub(crate) misfit: Option<(i64, usize)>,
+    /// The offset of a letter that is too large, the topic's limit at that time, and when another attempt is worth its cost.
+    pub(crate) misfit: Option<(i64, usize, Instant)>,
     /// When the leader looks whether it still needs this state.
     pub(crate) review_at: Instant,
     /// Whether a request has come since the last review.

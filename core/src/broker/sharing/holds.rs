@@ -47,6 +47,8 @@ struct Census {
     known_at: Instant,
     is_open: bool,
     has_warned: bool,
+    /// Whether the last answer has named a share partition for which the broker had no room.
+    is_crowded: bool,
 }
 
 impl Broker {
@@ -102,20 +104,38 @@ impl Broker {
         known_at
     }
 
-    /// Loads the share partitions in which letters wait, so that they hold their records.
+    /// Loads the share partitions in which letters wait, so that they hold their records. A log whose share partition finds no room
+    /// keeps all its records until the next census.
     pub(super) fn census_answered(&mut self, now: Now, group: &Text, asked_at: Instant, answer: Answer) {
+        let mut is_crowded = false;
         let outcome = answer.and_then(|mut bytes| {
             while let Ok(log_id) = bytes.try_get_u64().map(LogId) {
                 if self.local.replicas.group(log_id).is_some_and(|raft| raft.is_leader()) {
-                    self.reminded(now, &Key::new(log_id, group))?;
+                    let key = Key::new(log_id, group);
+                    self.reminded(now, &key)?;
+                    if self.local.share(&key).is_none() && self.copies_letters(group) {
+                        let until = self.sharing.holds.new_until.entry(log_id).or_default();
+                        (*until, is_crowded) = (now.monotonic.plus_ms(1).max(*until), true);
+                    }
                 }
             }
             Ok(())
         });
         let Some(census) = self.sharing.holds.censuses.get_mut(group) else { return };
         if outcome.is_ok() {
-            *census = Census { known_at: asked_at, ..Census::default() };
+            let before = core::mem::replace(census, Census { known_at: asked_at, is_crowded, ..Census::default() });
+            // Each look of retention would cause the next census, and each census the next look.
+            if is_crowded && before.is_crowded {
+                return;
+            }
             self.retention_at = self.retention_at.min(now.monotonic.plus_ms(RETENTION_MS));
+            if is_crowded {
+                self.notices.warn(format!(
+                    "partitions in which dead letters of share group {:?} wait keep all records: this broker serves too many \
+                     partitions of share groups to write the letters",
+                    group.as_str()
+                ));
+            }
             return;
         }
         census.is_open = false;

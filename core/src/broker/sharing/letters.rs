@@ -27,6 +27,8 @@ use bytes::Bytes;
 
 /// Milliseconds between two attempts.
 const PAUSE_MS: u64 = 1_000;
+/// Milliseconds until the broker reads the record of a letter that is too large again. Compaction or an operator may have removed it.
+const MISFIT_MS: u64 = 60_000;
 
 /// Where a group's letters go at present.
 pub(super) struct Route<'a> {
@@ -44,8 +46,9 @@ impl Broker {
         let Some(first) = offsets.first() else { return };
         let Some((replica, raft)) = self.local.view(now).replica(key.log_id) else { return };
         let from = replica.log_start(raft).0.max(*first);
+        let misfit = share.misfit.filter(|(.., until)| now.monotonic < *until).map(|(offset, bytes_max, _)| (offset, bytes_max));
         match self.letter_route(now, key) {
-            Ok(Some(route)) if route.copies_records && share.misfit == Some((from, route.bytes_max)) => {
+            Ok(Some(route)) if route.copies_records && misfit == Some((from, route.bytes_max)) => {
                 return self.rest_letters(key, now.monotonic.plus_ms(PAUSE_MS));
             }
             Ok(Some(_)) => {}
@@ -112,7 +115,8 @@ impl Broker {
                 };
                 let why = format!("The letter of offset {offset} has {bytes} bytes. {remedy} set {DEAD_LETTER_COPY}=false.");
                 self.pause_letters(now, key, why);
-                return self.local.share_mut(key).into_iter().for_each(|share| share.misfit = Some((offset, bytes_max)));
+                let misfit = Some((offset, bytes_max, now.monotonic.plus_ms(MISFIT_MS)));
+                return self.local.share_mut(key).into_iter().for_each(|share| share.misfit = misfit);
             }
             Some(Obstacle::Full) | None if batch.count() == 0 => return self.letters_ended(now, key, life, Ok(offsets)),
             Some(Obstacle::Full) | None => self.sharing.unpacking.leave(key),

@@ -81,8 +81,12 @@ impl Broker {
         if settings.dead_letter_topic.is_none() {
             return Ok(Bytes::new());
         }
-        let share = self.open_share(now, key, &settings).map_err(|(error, _)| error)?;
-        Ok(share.stall.clone().unwrap_or_default().into())
+        match self.open_share(now, key, &settings) {
+            Ok(share) => Ok(share.stall.clone().unwrap_or_default().into()),
+            // The broker is at its limit of share partitions.
+            Err((ErrorCode::KafkaStorageError, why)) => Ok(why.into()),
+            Err((error, _)) => Err(error),
+        }
     }
 
     pub(super) fn reminder_answered(&mut self, key: &Key, answer: Result<Bytes, ErrorCode>) {

@@ -60,3 +60,22 @@ fn partitions_take_turns_to_unpack() {
     let place = letters(&mut queue).iter().position(|letter| letter.contains("partition=1"));
     assert!(place.is_some_and(|place| place <= 2), "{place:?}");
 }
+
+#[test]
+fn a_letter_that_is_too_large_goes_on_when_compaction_has_removed_its_record() {
+    let compacted = [("cleanup.policy", "compact"), ("segment.ms", "1000"), ("min.cleanable.dirty.ratio", "0")];
+    let mut queue = copying(Queue::with(1, &compacted, &[]), &[("max.message.bytes", "1000")]);
+    let mut batch = BatchBuilder::new();
+    batch.push(queue.rig.now.wall.0, Some(b"key"), Some(&noise(5_000)));
+    queue.append(batch, 0);
+    reject(&mut queue, 0, 0);
+    queue.rig.advance(2_000);
+    assert!(queue.describe().contains("The letter of offset 0 has"), "{}", queue.describe());
+    for _ in 0..3 {
+        queue.produce(1);
+        queue.rig.advance(2_000);
+    }
+    queue.rig.advance(60_000);
+    let letters = letters(&mut queue);
+    assert!(letters.len() == 1 && letters[0].ends_with("The record is no longer in its topic."), "{letters:?}");
+}

@@ -3,7 +3,7 @@
 use super::*;
 use crate::config::share::{DEAD_LETTER_COPY, DEAD_LETTER_RESTORE, DEAD_LETTER_TOPIC, DEAD_LETTER_USER, TAKES_DEAD_LETTERS};
 use crate::controller::{AccessChange, ConfigResource, ControllerRequest, LETTER_USER_LEVEL};
-use crate::limits::DEAD_LETTER_SOURCE_BYTES_MAX;
+use crate::limits::{DEAD_LETTER_SOURCE_BYTES_MAX, SHARE_PARTITIONS_MAX};
 use crate::record::{BatchHeader, Codec, Draft, each_record};
 use crate::security::testing::acl;
 use crate::security::{AccessEdit, Identity, Proof, ScramCredential, ScramMechanism, SecuritySettings};
@@ -392,6 +392,30 @@ fn a_leader_that_no_coordinator_reminds_asks_before_it_deletes() {
         queue.rig.advance(300_000);
         assert_eq!(log_start(&queue), 2);
     }
+}
+
+#[test]
+fn a_new_leader_without_room_for_a_share_partition_holds_only_that_log() {
+    let mut queue = stalled(&[("retention.ms", "1000")]);
+    queue.rig.topic("other", 1, &[("retention.ms", "1000")]);
+    let mut batch = BatchBuilder::new();
+    batch.push(queue.rig.now.wall.0, None, Some(b"old"));
+    queue.rig.ask(&to("other", -1, &[(0, Some(batch.build().freeze()))]), 9);
+    let (key, other) = (queue.key(), queue.rig.view().cluster.log_of("other", 0).expect("it exists"));
+    let broker = &mut queue.rig.broker;
+    broker.drop_share(&key, (ErrorCode::NotLeaderOrFollower, ""));
+    (broker.sharing.holds, broker.sharing.loaded) = (Default::default(), SHARE_PARTITIONS_MAX);
+    [key.log_id, other].into_iter().for_each(|log_id| broker.hold_as_new_leader(queue.rig.now, log_id, crate::ids::Term(9)));
+    queue.rig.advance(700_000);
+    let other_start = queue.rig.view().replica(other).map(|(partition, raft)| partition.log_start(raft).0);
+    assert_eq!((log_start(&queue), other_start), (0, Some(1)));
+    let warnings = queue.rig.broker.notices.warnings.iter().filter(|line| line.contains("keep all records"));
+    assert_eq!(Vec::from_iter(warnings.map(|line| line.contains("too many partitions of share groups"))), [true]);
+    assert!(queue.describe().contains("too many partitions of share groups"), "{}", queue.describe());
+    queue.rig.broker.sharing.loaded = 0;
+    repair(&mut queue);
+    queue.rig.advance(310_000);
+    assert_eq!(log_start(&queue), 2);
 }
 
 #[test]
