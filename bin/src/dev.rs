@@ -21,7 +21,7 @@ use crate::configuration::{
 };
 use crate::entropy::random_hex;
 use crate::private_file;
-use crate::probe::brokers_alive;
+use crate::probe::{awaits_finalize, brokers_alive};
 use crate::shell_word::quote;
 use crate::signals::{self, Signal};
 use clap::Args;
@@ -341,6 +341,12 @@ impl Dev {
         if self.secure {
             say(&format!("\n{}", for_clients(security, &bootstrap, USER_DEFAULT).trim_end()));
             login = format!("   export {CONFIG_VARIABLE}={}\n", quote(&security.admin()));
+        }
+        if awaits_finalize(self.port, &first_run.security).unwrap_or(false) {
+            say(&format!(
+                "\nThe data is of an earlier release. Until you finalize the upgrade, new features are off, and new SQL queries get \
+                 the old rules.\nAfter that, you can't go back:\n{login}   {program} cluster finalize{at}"
+            ));
         }
         say(&format!(
             "\nIn another terminal:\n{login}   {program} topic create greetings --partitions 3{at}\n   echo hello | {program} produce greetings{at}\n   \

@@ -43,3 +43,24 @@ fn dev_counts_in_windows_although_the_port_is_busy_and_its_server_ends_with_it()
     eventually(true, || is_free_for_dev(port) && TcpListener::bind(&api.0.address).is_ok());
     let _ = std::fs::remove_dir_all(folder);
 }
+
+#[test]
+fn dev_names_finalize_only_for_the_data_of_an_earlier_release() {
+    let port = (3_400..3_500).find(|port| is_free_for_dev(*port)).expect("loopback has free ports");
+    let folder = folder("sql-dev-old");
+    let old = folder.join("old/broker-1");
+    std::fs::create_dir_all(&old).expect("the temporary folder is writable");
+    let archive = format!("{}/../tests/golden/folders/level-4.tar.gz", env!("CARGO_MANIFEST_DIR"));
+    assert!(std::process::Command::new("tar").args(["xzf", &archive, "-C"]).arg(&old).status().is_ok_and(|end| end.success()));
+    for (data, waits) in [("old", true), ("new", false)] {
+        let mut command = ottla();
+        command.args(["dev", "--nodes", "1", "--no-sql", "--data", data, "--port", &port.to_string()]);
+        let mut dev = Process::start(command.current_dir(&folder).stdout(Stdio::piped()).stderr(Stdio::null()));
+        let lines = BufReader::new(dev.0.stdout.take().expect("piped")).lines().map_while(Result::ok);
+        let text = Vec::from_iter(lines.take_while(|line| !line.contains("Ctrl-C"))).join("\n");
+        assert!(text.contains("The cluster is ready") && text.contains(" cluster finalize") == waits, "{text}");
+        drop(dev);
+        eventually(true, || is_free_for_dev(port));
+    }
+    let _ = std::fs::remove_dir_all(folder);
+}
