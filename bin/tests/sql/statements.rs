@@ -90,6 +90,11 @@ fn a_query_has_the_rules_of_the_previous_release_until_the_upgrade_is_finalized(
     broker.print(&["cluster", "finalize"]);
     eventually(200, || api.ksql(errors).status);
     assert_eq!(years("late")["warnings"], json!([]));
+    for statement in ["EXPLAIN CSAS_EARLY_1;", "DESCRIBE early EXTENDED;"] {
+        let warning = api.run(statement)["warnings"][0]["message"].to_string();
+        assert!(warning.contains("rules of release 0.2") && warning.contains("CREATE OR REPLACE"), "{statement} {warning}");
+    }
+    assert_eq!(api.run("DESCRIBE late EXTENDED;")["warnings"], json!([]));
     api.tap("a", 1);
     api.await_rows("SELECT d FROM early;", json!([["2099-01-01"]]));
     api.await_rows("SELECT d FROM late;", json!([["1999-01-01"]]));

@@ -251,6 +251,12 @@ impl Plan {
         self.cache
     }
 
+    /// Whether the query has the rules of release 0.2.
+    #[doc(hidden)]
+    pub fn has_old_rules(&self) -> bool {
+        self.rules.is_version_1
+    }
+
     /// The streams and tables that the query reads, from left to right.
     pub fn sources(&self) -> impl Iterator<Item = &Arc<Source>> {
         self.steps

@@ -6,7 +6,7 @@
 mod makers;
 
 use super::facts::ClusterFacts;
-use super::{Session, deployment};
+use super::{Session, deployment, old_rules};
 use crate::commands::{CommandWriter, Entry, Metastore};
 use crate::error::{ApiError, Code};
 use crate::limits::SQL_DEFINITIONS_MAX;
@@ -21,9 +21,6 @@ use ottla_sql_language::Error;
 use serde_json::{Value, json};
 use slog::{info, warn};
 use std::sync::Arc;
-
-const OLD_RULES: &str = "The query has the rules of release 0.2 for dates, zones, JSON and windows. \
-                         For the corrected ones, create it after `ottla cluster finalize`.";
 
 /// Checks the user's rights and the server's limits.
 pub fn authorize(session: &Session, catalog: &Catalog, change: &Change) -> Result<(), ApiError> {
@@ -113,9 +110,7 @@ pub fn execute(session: &Session, metastore: &Metastore, writer: &CommandWriter,
     }
     let mut started = applied.started.as_ref().map(|query| deployment::choose(service, metastore, query)).transpose()?;
     let mut warnings = Vec::from_iter(started.as_mut().map(|started| admit(session, started)).transpose()?.flatten());
-    if change.command.version == 1 && started.as_ref().is_some_and(|started| !started.is_on_flink()) {
-        warnings.push(OLD_RULES.to_owned());
-    }
+    warnings.extend(started.as_ref().and_then(old_rules::warning));
     let mut created = Vec::new();
     create(session, change, started.as_ref(), &mut created).inspect_err(|_| undo(session, writer, &created))?;
     let deployment = started.as_ref().map(|started| (*started.deployment).clone());

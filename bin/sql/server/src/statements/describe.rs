@@ -1,7 +1,7 @@
 //! The answers to `DESCRIBE`.
 
 use super::fields::{self, kind_name, merge, window_name};
-use super::{Session, Visibility, show};
+use super::{Session, Visibility, old_rules, show};
 use crate::error::ApiError;
 use crate::processing_log::Tally;
 use crate::queries::{self, Deployed};
@@ -30,7 +30,12 @@ pub fn one(session: &Session, name: &Name, detail: Detail) -> Result<Value, ApiE
     let visibility = Visibility::of(&session.service, &session.user)?;
     let source = visibility.metastore.catalog.find_source(name)?;
     session.user.require(Operation::Describe, session.service.processing_log.others([&source.topic]))?;
-    Ok(json!({ "@type": "sourceDescription", "sourceDescription": describe(session, &visibility, source, detail)? }))
+    let description = describe(session, &visibility, source, detail)?;
+    let feeds_it = |one: &Deployed| {
+        one.query.creates.as_ref() == Some(&source.name) || one.query.plan.sink.iter().any(|sink| sink.name == source.name)
+    };
+    let warnings = old_rules::warnings(visibility.queries().filter(|one| detail == Detail::Extended && feeds_it(one)));
+    Ok(json!({ "@type": "sourceDescription", "sourceDescription": description, "warnings": warnings }))
 }
 
 pub fn all(session: &Session, kind: SourceKind, detail: Detail) -> Result<Value, ApiError> {

@@ -1,7 +1,7 @@
 //! The answers to `EXPLAIN`. Besides ksqlDB's members, they have the plan as a graph, which the console draws.
 
-use super::Session;
 use super::fields::{self, merge};
+use super::{Session, old_rules};
 use crate::commands::Metastore;
 use crate::error::ApiError;
 use crate::processing_log::Tally;
@@ -23,7 +23,8 @@ pub fn statement(session: &Session, metastore: &Metastore, statement: &Statement
     let topics = plan.sources().chain(&plan.sink).map(|source| &source.topic);
     session.user.require(Operation::Describe, session.service.processing_log.others(topics))?;
     if let Some(deployed) = metastore.queries().find(|deployed| Arc::ptr_eq(&deployed.query.plan, plan)) {
-        return persistent_query(session, &deployed).map(entity);
+        let description = persistent_query(session, &deployed)?;
+        return Ok(merge(entity(description), json!({ "warnings": old_rules::warnings([deployed]) })));
     }
     let text = if let StatementKind::Explain(inner) = &statement.kind { &inner.text } else { &statement.text };
     let (description, properties) = (describe(Some(plan), text, &session.overrides), &session.properties());

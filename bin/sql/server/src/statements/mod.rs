@@ -11,6 +11,7 @@ mod explain;
 mod facts;
 mod fields;
 mod inserter;
+mod old_rules;
 mod session;
 mod show;
 mod text;
