@@ -283,6 +283,9 @@ fn each_thing_stops_with_a_right_that_it_needs_and_a_query_goes_on_exactly_once(
         let others = Vec::from_iter(every.into_iter().filter(|thing| !stopped.contains(thing)));
         eventually((user, others), || (user, things.having(&admin, "meanwhile")));
     }
+    for (thing, feed) in &all[0].feeds[..2] {
+        assert!(feed.has("40301") || *thing == Print && feed.has("TOPIC_AUTHORIZATION_FAILED"), "{thing:?}: {:?}", feed.text);
+    }
     for (_, feed) in all[4..].iter().flat_map(|things| &things.feeds) {
         assert!(feed.has("password"), "{:?}", feed.text);
     }
@@ -444,6 +447,86 @@ fn the_insert_of_a_deleted_user_does_not_block_the_table_of_another() {
     eventually("PAUSED", || admin.explain(&id)["state"].take());
     ann.run("INSERT INTO ann VALUES ('a', 1);");
     ann.await_rows("SELECT * FROM sums;", json!([["a", 1]]));
+}
+
+#[test]
+fn a_failed_writer_blocks_a_table_only_if_its_owner_has_chosen_it() {
+    let secured = start_broker("sql-rights-writers", "");
+    create_users(&secured.broker, &["ann", "bob"]);
+    run(&secured.broker, "acl allow bob --operation write --topic ann.in", "");
+    let server = start_server(&secured, "");
+    let (ann, bob) = (log_in(&server, "ann", PASSWORD), log_in(&server, "bob", PASSWORD));
+    let with = |topic| format!("WITH (KAFKA_TOPIC='{topic}', FORMAT='JSON', PARTITIONS=1)");
+    let stream = |name, topic| format!("CREATE STREAM {name} (k STRING KEY, n INT) {};", with(topic));
+    let stop = "SET 'ottla.bad.records'='stop';";
+    ann.run(&(stream("pay", "ann.in") + &stream("more", "ann.more")));
+    ann.run("CREATE TABLE sums WITH (KAFKA_TOPIC='ann.out') AS SELECT k, SUM(n) FROM pay GROUP BY k;");
+    let own = ann.create(&format!("{stop} INSERT INTO pay SELECT * FROM more;"));
+    bob.run(&stream("bob", "bob.in"));
+    let foreign = [
+        "INSERT INTO pay SELECT * FROM bob;".to_owned(),
+        format!("CREATE STREAM twin {} AS SELECT * FROM bob;", with("ann.in")),
+        format!("CREATE STREAM step {} AS SELECT * FROM bob;", with("bob.step")),
+    ];
+    let foreign = foreign.map(|statement| bob.create(&format!("{stop} {statement}")));
+    bob.run("INSERT INTO pay SELECT * FROM step;");
+    secured.broker.feed(&["produce", "bob.in"], "bad\n");
+    foreign.iter().for_each(|id| eventually("ERROR", || bob.explain(id)["state"].take()));
+    ann.run("INSERT INTO pay VALUES ('a', 1);");
+    ann.await_rows("SELECT * FROM sums;", json!([["a", 1]]));
+    let answer = ann.0.post("/query", &json!({ "ksql": "SELECT * FROM sums;", "warnings": true })).ok().to_string();
+    assert!(answer.contains("Rows may be old or missing"), "{answer}");
+    secured.broker.feed(&["produce", "ann.more"], "bad\n");
+    eventually("ERROR", || ann.explain(&own)["state"].take());
+    refused(&ann.select("SELECT * FROM sums;"), 50300, &own);
+}
+
+#[test]
+fn the_processing_log_tells_nothing_of_a_statement_that_its_reader_may_not_see() {
+    let secured = start_broker("sql-rights-log", "");
+    let broker = &secured.broker;
+    create_users(broker, &["ann", "bob"]);
+    run(broker, "acl allow bob --operation read --topic ann.in --topic ann.table", "");
+    let server = start_server(&secured, "");
+    let (ann, bob) = (log_in(&server, "ann", PASSWORD), log_in(&server, "bob", PASSWORD));
+    let with = |topic| format!("WITH (KAFKA_TOPIC='ann.{topic}', FORMAT='JSON', PARTITIONS=1)");
+    ann.run(&format!("CREATE STREAM words (k STRING KEY, word STRING, n INT) {};", with("in")));
+    ann.run(&format!("CREATE SOURCE TABLE names (k STRING PRIMARY KEY, name STRING) {};", with("other")));
+    ann.run(&format!("CREATE TABLE last {} AS SELECT k, MAX(word) AS word FROM words GROUP BY k;", with("table")));
+    broker.feed(&["produce", "ann.other", "--key-separator", "="], "\"a\"={\"name\":\"secret-name\"}\n");
+    let cast = "CAST(word + 'secret' AS INT)";
+    let selects = [
+        format!("SELECT k, {cast} AS secret_alias FROM words"),
+        "SELECT k, PARSE_DATE(word, '''secret''yyyy') AS d FROM words".to_owned(),
+        format!("SELECT * FROM words WHERE {cast} > 0"),
+        "SELECT k, n / 0 AS q FROM words WHERE word = 'x'".to_owned(),
+        "SELECT words.k, CAST(name AS INT) AS c FROM words JOIN names ON words.k = names.k".to_owned(),
+    ];
+    let create = |(at, select)| format!("CREATE STREAM secret{at} WITH (KAFKA_TOPIC='ann.secret{at}') AS {select};");
+    let ids = Vec::from_iter(selects.iter().enumerate().map(|numbered| ann.create(&create(numbered))));
+    bob.run("CREATE STREAM copy WITH (KAFKA_TOPIC='bob.copy') AS SELECT * FROM ksql_processing_log;");
+    ann.run("INSERT INTO words VALUES ('a', 'x', 1);");
+    ann.await_rows("SELECT word FROM last;", json!([["x"]]));
+    ["words", "last"].iter().for_each(|source| _ = ann.rows(&format!("SELECT {cast} AS secret_alias FROM {source};")));
+    let count = |api: &Api, test: &str| {
+        api.rows(&format!("SELECT cause FROM ksql_processing_log WHERE {test};")).as_array().map(Vec::len)
+    };
+    eventually(Some(7), || count(&ann, "query_id IS NOT NULL"));
+    assert_eq!(count(&ann, "cause LIKE '%xsecret%'"), Some(4));
+
+    // The first three queries and the push query. The others have a filter before the failure, a second topic, or no offset.
+    let places = json!(vec![json!(["FAILED_EXPRESSION", "ann.in", 0, "WORD"]); 4]);
+    for source in ["ksql_processing_log", "copy"] {
+        bob.await_rows(&format!("SELECT kind, source_topic, source_offset, column_name FROM {source};"), places.clone());
+    }
+    let printed = "PRINT '_ottla-sql-default_-processing-log' FROM BEGINNING LIMIT 4;";
+    for text in ["SELECT * FROM ksql_processing_log;", "SELECT * FROM copy;", printed] {
+        let rows = bob.rows(text).to_string().to_lowercase();
+        assert!(rows.contains("an expression has failed") && !rows.contains("secret") && !rows.contains("transient"), "{rows}");
+    }
+    run(broker, "acl allow bob --operation describe --topic ann.secret0", "");
+    let whole = "SELECT query_id, column_name FROM ksql_processing_log WHERE cause LIKE '%secret%';";
+    bob.await_rows(whole, json!([[ids[0], "SECRET_ALIAS"]]));
 }
 
 #[test]

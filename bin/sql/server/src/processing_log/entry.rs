@@ -1,9 +1,11 @@
 //! [`Entry`]: a row of the processing log, and the statement that declares its columns.
 //!
-//! A record is a JSON object with a member for each column. One more, `needs`, lists the topics whose data it may quote.
+//! A record is a JSON object with a member for each column. Further members are for the gate: [`NEEDS`], [`SHORT`], and [`OWNER`] or
+//! [`TOPICS`].
 //!
 //! Source: ksqlDB's reference page about the processing log, for the first four columns.
 
+use super::short::{SHORT, Short, is_about_record};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use ottla_sql_engine::incident::{Incident, Kind};
@@ -11,7 +13,12 @@ use ottla_sql_language::quote_name;
 use serde_json::{Value, json};
 use std::sync::Arc;
 
+/// The topics whose data the entry may quote.
 pub const NEEDS: &str = "needs";
+/// The user of a push or pull query. Nobody else may see that query.
+pub const OWNER: &str = "owner";
+/// The topics of a persistent query. A user who may describe them all may see that query.
+pub const TOPICS: &str = "topics";
 
 const COLUMNS: &str = "logger STRING, level STRING, time BIGINT, message STRUCT<type INT, \
     deserializationError STRUCT<target STRING, errorMessage STRING, recordB64 STRING, cause ARRAY<STRING>, `topic` STRING>, \
@@ -32,6 +39,15 @@ pub struct Subject {
     pub id: String,
     pub inputs: Vec<String>,
     pub sink: Option<String>,
+    pub audience: Audience,
+}
+
+/// The users who may see a query's statement.
+pub enum Audience {
+    /// See [`OWNER`].
+    Owner(Option<String>),
+    /// See [`TOPICS`].
+    Topics(Vec<String>),
 }
 
 #[derive(Clone)]
@@ -43,7 +59,7 @@ pub struct Entry {
 
 #[derive(Clone)]
 pub enum Content {
-    Row(Incident),
+    Row(Incident, Option<Short>),
     /// The log lacks so many entries of the query.
     LeftOut(u64),
 }
@@ -57,25 +73,35 @@ impl Subject {
 impl Entry {
     /// About its size in memory.
     pub fn bytes(&self) -> usize {
-        if let Content::Row(incident) = &self.content { incident.bytes() + size_of::<[usize; 2]>() } else { size_of::<Entry>() }
+        let Content::Row(incident, short) = &self.content else { return size_of::<Entry>() };
+        let column = short.as_ref().and_then(|short| short.column.as_ref()).map_or(0, String::len);
+        size_of::<Entry>() - size_of::<Incident>() + incident.bytes() + column
     }
 
     pub fn to_json(&self) -> Value {
-        let Subject { id, inputs, .. } = &*self.subject;
+        let Subject { id, inputs, audience, .. } = &*self.subject;
         let mut entry = match &self.content {
-            Content::Row(incident) => self.row(incident),
+            Content::Row(incident, _) => self.row(incident),
             Content::LeftOut(count) => {
                 left_out(&format!("processing.{id}"), *count, "They came too fast, or the log's topic did not take them.", inputs)
             }
         };
         (entry["time"], entry["query_id"]) = (json!(self.time_ms), json!(id));
+        entry[SHORT] = match &self.content {
+            Content::Row(incident, short) => json!(short.as_ref().map(|short| short.to_json(incident))),
+            Content::LeftOut(_) => json!({}),
+        };
+        match audience {
+            Audience::Owner(owner) => entry[OWNER] = json!(owner),
+            Audience::Topics(topics) => entry[TOPICS] = json!(topics),
+        }
         entry
     }
 
     fn row(&self, incident: &Incident) -> Value {
         let topic = self.subject.topic_of(incident);
         // After its source, a row can have values of each input.
-        let needs = topic.filter(|_| incident.step == "SOURCE").map_or(&self.subject.inputs[..], std::slice::from_ref);
+        let needs = topic.filter(|_| is_about_record(incident)).map_or(&self.subject.inputs[..], std::slice::from_ref);
         json!({
             "logger": format!("processing.{}.{}", self.subject.id, incident.step),
             "level": if matches!(incident.kind, Kind::NullKey | Kind::LateRow) { "WARN" } else { "ERROR" },

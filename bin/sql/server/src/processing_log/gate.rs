@@ -1,11 +1,14 @@
-//! [`Gated`]: lets a query see only those entries of the processing log whose topics its user may read.
+//! [`Gated`]: lets a query see only those entries of the processing log whose topics its user may read. An entry is whole only
+//! if that user may also see its query.
 
-use super::entry::{NEEDS, left_out};
+use super::entry::{NEEDS, OWNER, TOPICS, left_out};
+use super::short::{self, SHORT};
 use crate::queries::Deployed;
 use crate::registry::SchemaRegistry;
 use crate::service::Service;
 use crate::statements::Session;
 use crate::threads::lock;
+use ottla_core::api::rights::Right;
 use ottla_core::security::Operation;
 use ottla_sql_formats::{Error, Gate, Registry, Schema};
 use serde_json::Value;
@@ -16,8 +19,8 @@ use std::time::{Duration, Instant};
 /// An answer about a right counts for so long.
 const ANSWER_AGE: Duration = Duration::from_secs(2);
 
-/// Tells which of these topics the reader may read now.
-type Rights = Box<dyn Fn(&[&str]) -> Result<BTreeSet<String>, String> + Send + Sync>;
+/// Tells on which of these topics the reader has a right now.
+type Rights = Box<dyn Fn(Operation, &[&str]) -> Result<BTreeSet<String>, String> + Send + Sync>;
 
 /// The surroundings of a query's formats: the schema registry, and the gate of the log's topic.
 pub struct Gated {
@@ -27,29 +30,30 @@ pub struct Gated {
 
 struct LogGate {
     service: Arc<Service>,
+    reader: Option<String>,
     rights: Rights,
-    /// The recent answers by topic, and the time of the first of them.
-    answers: Mutex<(BTreeMap<String, bool>, Instant)>,
+    /// The recent answers, and the time of the first of them.
+    answers: Mutex<(BTreeMap<Right, bool>, Instant)>,
 }
 
 impl Gated {
     /// For a push query or `PRINT`.
     pub fn for_user(session: &Session) -> Arc<Gated> {
         let user = session.user.clone();
-        let rights = move |topics: &[&str]| user.allowed(Operation::Read, topics).map_err(|failure| failure.to_string());
-        Gated::new(&session.service, session.registry.clone(), Box::new(rights))
+        let rights = move |operation, topics: &[&str]| user.allowed(operation, topics).map_err(|failure| failure.to_string());
+        Gated::new(&session.service, session.registry.clone(), session.user.name.clone(), Box::new(rights))
     }
 
     /// For a persistent query.
     pub fn for_author(service: &Arc<Service>, deployed: &Deployed) -> Arc<Gated> {
-        let (own, deployed) = (service.clone(), deployed.clone());
-        let rights = move |topics: &[&str]| own.queries.rights.readable(&own, &deployed, topics);
-        Gated::new(service, SchemaRegistry::new(&service.settings), Box::new(rights))
+        let (own, author, deployed) = (service.clone(), deployed.deployment.author.clone(), deployed.clone());
+        let rights = move |operation, topics: &[&str]| own.queries.rights.allowed(&own, &deployed, operation, topics);
+        Gated::new(service, SchemaRegistry::new(&service.settings), author, Box::new(rights))
     }
 
-    fn new(service: &Arc<Service>, registry: Arc<dyn Registry>, rights: Rights) -> Arc<Gated> {
+    fn new(service: &Arc<Service>, registry: Arc<dyn Registry>, reader: Option<String>, rights: Rights) -> Arc<Gated> {
         let answers = Mutex::new((BTreeMap::new(), Instant::now()));
-        Arc::new(Gated { registry, gate: Arc::new(LogGate { service: service.clone(), rights, answers }) })
+        Arc::new(Gated { registry, gate: Arc::new(LogGate { service: service.clone(), reader, rights, answers }) })
     }
 }
 
@@ -76,23 +80,35 @@ impl Gate for LogGate {
         let Some(json) = self.service.processing_log.seal.open(value) else {
             return Ok(Some(left_out("processing", 1, "A server with another secret wrote it.", &[]).to_string().into_bytes()));
         };
-        let entry: Value = serde_json::from_slice(&json).unwrap_or_default();
-        let needs = entry[NEEDS].as_array().and_then(|topics| topics.iter().map(Value::as_str).collect::<Option<Vec<_>>>());
-        let Some(needs) = needs else { return Ok(None) };
-        Ok(self.may_read(&needs).map_err(Error::Unavailable)?.then_some(json))
+        let mut entry: Value = serde_json::from_slice(&json).unwrap_or_default();
+        if !self.may(Operation::Read, &entry[NEEDS])? {
+            return Ok(None);
+        }
+        let is_owner = entry.get(OWNER).is_some_and(|owner| owner.as_str() == self.reader.as_deref());
+        if !is_owner && !self.may(Operation::Describe, &entry[TOPICS])? {
+            return Ok(short::form(&entry).map(|short| short.to_string().into_bytes()));
+        }
+        if let Some(members) = entry.as_object_mut() {
+            members.retain(|name, _| ![NEEDS, OWNER, TOPICS, SHORT].contains(&name.as_str()));
+        }
+        Ok(Some(entry.to_string().into_bytes()))
     }
 }
 
 impl LogGate {
-    fn may_read(&self, topics: &[&str]) -> Result<bool, String> {
+    /// Whether `topics` is a list of topics, on all of which the reader has this right.
+    fn may(&self, operation: Operation, topics: &Value) -> Result<bool, Error> {
+        let topics = topics.as_array().and_then(|topics| topics.iter().map(Value::as_str).collect::<Option<Vec<_>>>());
+        let Some(topics) = topics else { return Ok(false) };
+        let right = |topic: &&str| (operation, (*topic).to_owned());
         let (answers, since) = &mut *lock(&self.answers);
         if since.elapsed() > ANSWER_AGE {
             (*answers, *since) = (BTreeMap::new(), Instant::now());
         }
-        if topics.iter().any(|topic| !answers.contains_key(*topic)) {
-            let allowed = (self.rights)(topics)?;
-            answers.extend(topics.iter().map(|topic| ((*topic).to_owned(), allowed.contains(*topic))));
+        if topics.iter().any(|topic| !answers.contains_key(&right(topic))) {
+            let allowed = (self.rights)(operation, &topics).map_err(Error::Unavailable)?;
+            answers.extend(topics.iter().map(|topic| (right(topic), allowed.contains(*topic))));
         }
-        Ok(topics.iter().all(|topic| answers[*topic]))
+        Ok(topics.iter().all(|topic| answers[&right(topic)]))
     }
 }

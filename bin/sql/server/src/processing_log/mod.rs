@@ -7,6 +7,7 @@
 //! | `entry` | the columns, and the JSON of a record |
 //! | `seal` | encrypts the records, because an ACL for all topics would open the log's topic too |
 //! | `gate` | shows a reader only the entries of topics that the reader may read |
+//! | `short` | the form of an entry for a reader who may not see its query |
 //!
 //! No query ever waits for the log, or fails because of it.
 
@@ -14,6 +15,7 @@ mod entry;
 mod gate;
 mod reporter;
 mod seal;
+mod short;
 
 pub use gate::Gated;
 pub use reporter::{Reporter, Tally};

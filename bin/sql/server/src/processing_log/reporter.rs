@@ -1,11 +1,14 @@
 //! [`Reporter`]: counts the skipped and failed rows of one query, and gives them to the log at a bounded rate.
 
-use super::entry::{Content, Entry, Subject};
+use super::entry::{Audience, Content, Entry, Subject};
+use super::short::Short;
 use crate::commands::Metastore;
 use crate::limits::{SQL_LOG_BURST_MAX, SQL_LOG_RATE_MAX};
 use crate::queries::Deployed;
 use crate::service::Service;
+use crate::statements::Session;
 use crate::threads::lock;
+use ottla_sql_engine::Plan;
 use ottla_sql_engine::incident::{Incident, Incidents, Kind};
 use ottla_sql_runtime::Counters;
 use ottla_system::datetime::now_ms;
@@ -31,6 +34,8 @@ pub struct Tally {
 pub struct Reporter {
     service: Arc<Service>,
     subject: Arc<Subject>,
+    /// Without it, the entries have no short form.
+    plan: Option<Arc<Plan>>,
     /// The last answer of [`Reporter::writes`], and the metastore that it holds for.
     writes: RefCell<(Weak<Metastore>, bool)>,
     quarters: usize,
@@ -49,23 +54,29 @@ struct Allowance {
 }
 
 impl Reporter {
-    /// The reporter of a push or pull query.
-    pub fn transient(service: &Arc<Service>, id: &str, inputs: Vec<String>) -> Reporter {
-        Reporter::new(service, Subject { id: id.to_owned(), inputs, sink: None }, QUARTERS[0])
+    /// The reporter of a push query, or without a plan of a pull query.
+    pub fn transient(session: &Session, id: &str, inputs: Vec<String>, plan: Option<Arc<Plan>>) -> Reporter {
+        let subject = Subject { id: id.to_owned(), inputs, sink: None, audience: Audience::Owner(session.user.name.clone()) };
+        Reporter::new(&session.service, subject, plan, QUARTERS[0])
     }
 
     pub fn persistent(service: &Arc<Service>, deployed: &Deployed) -> Reporter {
         let (id, sink) = (deployed.query.id.clone(), deployed.query.plan.sink.as_ref().map(|sink| sink.topic.clone()));
-        Reporter::new(service, Subject { id, inputs: deployed.inputs().cloned().collect(), sink }, QUARTERS[1])
+        // For a query on Flink, the server reads only the result.
+        let plan = (!deployed.is_on_flink()).then(|| deployed.query.plan.clone());
+        let inputs = if plan.is_some() { deployed.inputs().cloned().collect() } else { sink.iter().cloned().collect() };
+        let audience = Audience::Topics(deployed.topics().cloned().collect());
+        Reporter::new(service, Subject { id, inputs, sink, audience }, plan, QUARTERS[1])
     }
 
-    fn new(service: &Arc<Service>, subject: Subject, quarters: usize) -> Reporter {
+    fn new(service: &Arc<Service>, subject: Subject, plan: Option<Arc<Plan>>, quarters: usize) -> Reporter {
         let (log, tally, now) = (&service.processing_log, Arc::default(), Instant::now());
         crate::memory::unmetered(|| lock(&log.tallies).insert(subject.id.clone(), Arc::downgrade(&tally)));
         Reporter {
             service: service.clone(),
             writes: RefCell::default(),
             subject: Arc::new(subject),
+            plan,
             quarters,
             tally,
             allowance: Allowance { left: SQL_LOG_BURST_MAX, since: now },
@@ -108,7 +119,8 @@ impl Reporter {
         }
         lock(&self.tally).count(incident.kind);
         let is_allowed = incident.stops || self.allowance.take(Instant::now());
-        self.left_out += u64::from(self.writes() && !(is_allowed && self.add(Content::Row(incident), self.quarters)));
+        let short = self.plan.as_ref().filter(|_| is_allowed).and_then(|plan| Short::of(plan, &incident));
+        self.left_out += u64::from(self.writes() && !(is_allowed && self.add(Content::Row(incident, short), self.quarters)));
     }
 
     /// Takes a list, which may be empty. Call it about once a second at least.

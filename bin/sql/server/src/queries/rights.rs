@@ -72,8 +72,8 @@ impl Claim {
     }
 
     /// The query's basis explains only its own topics. For others, only an ACL or the author's login counts.
-    pub(super) fn to_read(&self, topic: String) -> Claim {
-        Claim { author: self.author.clone(), basis: Some(Basis::LOGIN), rights: vec![(Operation::Read, topic)] }
+    pub(super) fn to_use(&self, operation: Operation, topic: String) -> Claim {
+        Claim { author: self.author.clone(), basis: Some(Basis::LOGIN), rights: vec![(operation, topic)] }
     }
 
     pub(super) fn verdict(&self, is_unknown: bool, lacks: Option<&Right>) -> Verdict {
@@ -143,18 +143,24 @@ impl Rights {
         Ok(warning)
     }
 
-    /// The topics among these that the author of a query may read now. Asks the brokers.
-    pub fn readable(&self, service: &Service, deployed: &Deployed, topics: &[&str]) -> Result<BTreeSet<String>, String> {
+    /// The topics among these on which the author of a query has this right now. Asks the brokers.
+    pub fn allowed(
+        &self,
+        service: &Service,
+        deployed: &Deployed,
+        operation: Operation,
+        topics: &[&str],
+    ) -> Result<BTreeSet<String>, String> {
         let all = topics.iter().map(ToString::to_string);
         let Some(claim) = Rights::claim(service, deployed).filter(|_| !topics.is_empty()) else { return Ok(all.collect()) };
-        let claims = Vec::from_iter(all.clone().map(|topic| claim.to_read(topic)));
+        let claims = Vec::from_iter(all.clone().map(|topic| claim.to_use(operation, topic)));
         let verdicts = service.own.ask(|client| self.judge(service, client, &claims)).map_err(|failure| failure.to_string())?;
-        let readable = all.zip(verdicts).filter_map(|(topic, verdict)| match verdict {
+        let allowed = all.zip(verdicts).filter_map(|(topic, verdict)| match verdict {
             Verdict::Allowed => Some(Ok(topic)),
             Verdict::Denied(_) => None,
             Verdict::Unknown(reason) => Some(Err(reason)),
         });
-        readable.collect()
+        allowed.collect()
     }
 
     /// Tells the server of a user's present login.

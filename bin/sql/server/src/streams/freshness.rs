@@ -35,11 +35,28 @@ pub fn require_running(session: &Session, metastore: &Metastore, keeper: &Deploy
     require_all(session, &sources(session, metastore, keeper), table)
 }
 
-/// An `INSERT INTO` whose author has lost a right is like any producer that has lost one. It causes only a warning.
+/// The keeper, the queries on which it depends, those on which these depend, and so on.
 fn sources(session: &Session, metastore: &Metastore, keeper: &Deployed) -> Vec<Deployed> {
-    let counts =
-        |deployed: &Deployed| deployed.query.creates.is_some() || session.service.queries.rights.pause(deployed).is_none();
-    [keeper.clone()].into_iter().chain(metastore.upstream(keeper.inputs())).filter(counts).collect()
+    let (mut found, mut others) = (vec![keeper.clone()], metastore.upstream(keeper.inputs()));
+    let mut next = 0;
+    while let Some(reader) = found.get(next).cloned() {
+        found.extend(others.extract_if(.., |writer| depends_on(session, metastore, &reader, writer)));
+        next += 1;
+    }
+    found
+}
+
+/// A reader depends on the query that has created its source. It also depends on the other writers of that topic whose author is
+/// its own or the source's, while they have their rights. The rest are like any producer, and cause only a warning: the reader's
+/// author has not chosen them, and may be unable to see or pause them.
+fn depends_on(session: &Session, metastore: &Metastore, reader: &Deployed, writer: &Deployed) -> bool {
+    let (Some(sink), author) = (&writer.query.plan.sink, &writer.deployment.author) else { return false };
+    reader.query.plan.sources().filter(|source| source.topic == sink.topic).any(|source| {
+        let is_maker = |kind| metastore.makers.get(&format!("{kind}/`{}`", source.name)) == Some(author);
+        let is_chosen = *author == reader.deployment.author || ["stream", "table"].into_iter().any(is_maker);
+        let counts = || writer.query.creates.is_some() || session.service.queries.rights.pause(writer).is_none();
+        writer.query.creates.as_ref() == Some(&source.name) || is_chosen && counts()
+    })
 }
 
 fn require_all(session: &Session, sources: &[Deployed], table: &str) -> Result<(), ApiError> {

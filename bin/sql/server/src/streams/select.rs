@@ -14,6 +14,7 @@ use crate::store::Snapshot;
 use crate::threads::poll_until;
 use crate::user::CONFIRM_EVERY;
 use ottla_client::Driver;
+use ottla_client::protocol::ErrorCode;
 use ottla_core::security::Operation;
 use ottla_sql_engine::{Output, Plan, Pull, ResultRow};
 use ottla_sql_runtime::PushQuery;
@@ -39,7 +40,8 @@ pub fn push(session: &Session, text: &str, plan: &Arc<Plan>, outlet: &mut Outlet
     let mut query = PushQuery::new(plan.clone(), from_start, seed(), Gated::for_user(session));
     outlet.final_message = Some("Query Completed");
     let rows = Rows { outlet, query_id: Some(&open.id), columns: plan.columns(), key_columns: &[], warning: None };
-    let (mut watched, mut authorized) = (Watched::new(session, rows, &open.id, inputs.clone(), None), Instant::now());
+    let (mut watched, mut authorized) =
+        (Watched::new(session, rows, &open.id, inputs.clone(), Some(plan.clone()), None), Instant::now());
     // With the server's own login, the brokers don't check the user's rights on the other inputs of a join.
     let mut client = if reads_log { service.own.client() } else { session.user.client() };
     let outcome = Driver::default().run(&mut client, |exchange| {
@@ -48,7 +50,7 @@ pub fn push(session: &Session, text: &str, plan: &Arc<Plan>, outlet: &mut Outlet
             return Poll::Ready(Ok(Err(error)));
         }
         let had_warning = watched.rows.warning.is_some();
-        let polled = query.poll(exchange, now_ms(), &mut watched).map_err(|why| Code::Internal.error(why));
+        let polled = query.poll(exchange, now_ms(), &mut watched).map_err(push_error);
         // A client may insert a row as soon as it has the header, and expects to see that row.
         if query.is_positioned() {
             watched.rows.begin();
@@ -70,6 +72,12 @@ pub fn push(session: &Session, text: &str, plan: &Arc<Plan>, outlet: &mut Outlet
     Ok(())
 }
 
+/// A push query that has lost a right ends with the code that it would get at its start.
+fn push_error(why: String) -> ApiError {
+    let is_denied = why.contains(ErrorCode::TopicAuthorizationFailed.name());
+    if is_denied { Code::TopicDenied } else { Code::Internal }.error(why)
+}
+
 pub fn pull(session: &Session, metastore: &Metastore, mut pull: Pull, outlet: &mut Outlet) -> Result<(), ApiError> {
     session.user.require(Operation::Read, [&pull.table.topic])?;
     let _place = session.service.transients.admit_pull()?;
@@ -82,7 +90,8 @@ pub fn pull(session: &Session, metastore: &Metastore, mut pull: Pull, outlet: &m
     freshness::await_running(session, metastore, &keeper, &table.name, RESTORE_WAIT)?;
     let (columns, key_columns) = (pull.columns.clone(), pull.key_columns.clone());
     let rows = Rows { outlet, query_id: None, columns: &columns, key_columns: &key_columns, warning: None };
-    let mut watched = Watched::new(session, rows, &format!("pull_{}", seed()), vec![table.topic.clone()], Some(keeper.clone()));
+    let mut watched =
+        Watched::new(session, rows, &format!("pull_{}", seed()), vec![table.topic.clone()], None, Some(keeper.clone()));
     let mut authorized = Instant::now();
     while !watched.rows.outlet.is_over() {
         let _cached = crate::memory::Forgotten::from_here();

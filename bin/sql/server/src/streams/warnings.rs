@@ -9,8 +9,9 @@ use crate::processing_log::Reporter;
 use crate::queries::Deployed;
 use crate::statements::Session;
 use ottla_sql_engine::incident::{Incident, Incidents};
-use ottla_sql_engine::{Output, ResultRow};
+use ottla_sql_engine::{Output, Plan, ResultRow};
 use serde_json::{Value, json};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// A push query sends at most one warning in this time.
@@ -31,8 +32,16 @@ pub struct Watched<'a> {
 }
 
 impl<'a> Watched<'a> {
-    pub fn new(session: &'a Session, rows: Rows<'a>, id: &str, inputs: Vec<String>, keeper: Option<Deployed>) -> Watched<'a> {
-        let reporter = Reporter::transient(&session.service, id, inputs.clone());
+    /// A push query has a `plan`, and a pull query a `keeper`.
+    pub fn new(
+        session: &'a Session,
+        rows: Rows<'a>,
+        id: &str,
+        inputs: Vec<String>,
+        plan: Option<Arc<Plan>>,
+        keeper: Option<Deployed>,
+    ) -> Watched<'a> {
+        let reporter = Reporter::transient(session, id, inputs.clone(), plan);
         Watched { rows, session, reporter, inputs, keeper, first: None, sent: None, next_look: Instant::now() }
     }
 
