@@ -9,9 +9,9 @@ use crate::access::ResourceSettings;
 use crate::cluster::Cluster;
 use crate::error::{Result, some_of};
 use crate::progress::warn;
-use crate::topics::Settings;
+use crate::topics::{Selection, Settings, Topic};
 use ottla_client::{Resource, Target};
-use ottla_core::config::share::{DEAD_LETTER_COPY, DEAD_LETTER_RESTORE, DEAD_LETTER_TOPIC, DEAD_LETTER_USER};
+use ottla_core::config::share::{DEAD_LETTER_COPY, DEAD_LETTER_RESTORE, DEAD_LETTER_TOPIC, DEAD_LETTER_USER, TAKES_DEAD_LETTERS};
 use ottla_core::controller::{LETTER_USER_LEVEL, LEVEL_FEATURE, REMOTE_LEVEL};
 use ottla_core::protocol::ErrorCode;
 use ottla_core::protocol::messages::api_versions::ApiVersionsRequest;
@@ -24,10 +24,11 @@ const NOBODY: &str = "5:other0:26:User:unknown-to-the-backup";
 const FINALIZE: &str = "Run `ottla cluster finalize`, and then this command again";
 
 impl Cluster {
-    /// Fails if the cluster must be finalized before it takes an import, or the users of these groups' dead letters. `needs_user` is
-    /// that of [`Cluster::add_letters`].
+    /// Fails if the cluster must be finalized before it takes an import of these topics, or these groups' dead letters.
+    /// `needs_user` is that of [`Cluster::add_letters`].
     pub(crate) fn require_level(
         &mut self,
+        topics: &[Topic],
         settings: impl FnOnce() -> Result<Vec<ResourceSettings>>,
         needs_user: bool,
     ) -> Result<()> {
@@ -43,11 +44,18 @@ impl Cluster {
         if level >= LETTER_USER_LEVEL {
             return Ok(());
         }
-        let mut groups = Vec::new();
+        let (mut groups, present) = (Vec::new(), self.topics(&Selection::default())?);
+        let takes_letters = |name: &String| {
+            let topic = present.values().chain(topics).find(|topic| topic.name == *name);
+            topic.is_some_and(|topic| topic.setting(TAKES_DEAD_LETTERS) == Some("true") && !topic.is_compacted())
+        };
         for ResourceSettings { kind, name, values } in settings()? {
             let copies = values.get(DEAD_LETTER_COPY).is_some_and(|copy| copy == "true");
             let has_user = values.contains_key(DEAD_LETTER_USER) || (needs_user && copies);
-            if has_user && !self.overrides(&Resource { kind, name: name.clone() })?.contains_key(DEAD_LETTER_TOPIC) {
+            // Below that level, a group can name only a topic that works.
+            let is_broken = values.get(DEAD_LETTER_TOPIC).is_some_and(|topic| !topic.is_empty() && !takes_letters(topic));
+            if (has_user || is_broken) && !self.overrides(&Resource { kind, name: name.clone() })?.contains_key(DEAD_LETTER_TOPIC)
+            {
                 groups.push(name);
             }
         }

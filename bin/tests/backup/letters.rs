@@ -83,11 +83,13 @@ fn a_cluster_that_is_not_finalized_refuses_dead_letters_before_it_gets_anything(
     let ((source, _), target) = (source("letters-level"), crate::golden_folders::start("letters-level-target", 5));
     // The old cluster has a group `workers` and a topic `jobs` of its own.
     source.broker.print(&words(&SET_UP.replace("workers", "others")));
+    let old = [(DEAD_LETTER_TOPIC, Some("typo")), (DEAD_LETTER_RESTORE, Some(""))];
+    connect(&source.broker).alter_configs(&Resource { kind: Resource::GROUP, name: "mistyped".into() }, &old).unwrap();
     create(&source.broker);
     let (topics, place) = (target.print(&words("topic list")), place(&source.broker));
     for line in [restore(&place, "--exclude-topic jobs"), vec!["adopt", "--from", &source.broker.address]] {
         let said = target.sentence(&line, 1);
-        assert!(said.contains("others") && said.contains("Run `ottla cluster finalize`"), "{said}");
+        assert!(["others", "mistyped", "Run `ottla cluster finalize`"].iter().all(|part| said.contains(part)), "{said}");
         assert_eq!(target.print(&words("topic list")), topics);
     }
 }

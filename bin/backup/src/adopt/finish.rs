@@ -40,7 +40,6 @@ impl Finish {
         }
         self.options = self.options.with_source()?;
         let clusters = &mut self.options.clusters();
-        clusters.require_level()?;
         let survey = self.align(clusters)?;
         let partitions: Vec<_> = survey.partitions().into_iter().map(|(_, at)| at).collect();
         let extents = clusters.source.retry(|source| source.extents(&partitions))?;
@@ -77,6 +76,7 @@ impl Finish {
     fn align(&self, clusters: &mut Clusters) -> Result<Survey> {
         let mut survey = clusters.survey(&self.options.selection)?;
         survey.require_none_stopped()?;
+        clusters.require_level(&survey)?;
         for Pair { original, copy } in &mut survey.followed {
             clusters.target.align(original, copy)?;
             copy.partitions = original.partitions;

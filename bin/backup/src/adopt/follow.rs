@@ -65,7 +65,7 @@ impl Follower<'_> {
     fn begin(&mut self) -> Result<Survey> {
         self.clusters.target.require_super_user()?;
         let survey = self.clusters.survey(&self.options.selection)?;
-        self.clusters.require_level()?;
+        self.clusters.require_level(&survey)?;
         if survey.stopped.is_empty() {
             self.options.selection.check("the source", survey.originals())?;
         }

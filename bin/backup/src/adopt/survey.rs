@@ -138,8 +138,8 @@ impl Clusters {
     }
 
     /// Fails if Ottla has to be finalized before it can take all that the source has.
-    pub(super) fn require_level(&mut self) -> Result<()> {
-        self.target.require_level(|| or_nothing("settings of groups", self.source.settings()), false)
+    pub(super) fn require_level(&mut self, survey: &Survey) -> Result<()> {
+        self.target.require_level(&survey.new, || or_nothing("settings of groups", self.source.settings()), false)
     }
 
     /// Fails if a topic is open in Ottla, and lacks records of the source's topic of that name.
@@ -147,8 +147,9 @@ impl Clusters {
         let others = some_of(survey.taken.iter().filter(|topic| !survey.has_moved(topic)).map(|topic| &topic.name));
         if !others.is_empty() {
             return Err(format!(
-                "Ottla has other topics under these names, so those of the source are not being adopted: {others}; stop the clients \
-                 that create them and delete them in Ottla, or leave them out with --exclude-topic"
+                "Ottla has other topics under these names, so those of the source are not being adopted: {others}; if they have \
+                 moved earlier or are in use, leave them out with --exclude-topic; if a client has created them too early, stop it, \
+                 and delete them in Ottla"
             )
             .into());
         }
@@ -165,7 +166,7 @@ impl Clusters {
         if grown.is_empty() {
             return Ok(());
         }
-        let remedy = "delete the topic in Ottla to copy it again, or leave it out with --exclude-topic";
+        let remedy = "move those records yourself, and leave the topic out with --exclude-topic";
         Err(format!("the source has further records in {grown}, which is open in Ottla already; {remedy}").into())
     }
 

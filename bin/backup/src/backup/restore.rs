@@ -61,7 +61,7 @@ impl Restore {
             repository.require_objects(&manifest).map_err(|error| format!("{error}; {WAYS_AROUND_DAMAGE}"))?;
         }
         let topics: Vec<Topic> = manifest.topics.iter().map(|saved| self.copy_of(&saved.topic)).collect::<Result<_>>()?;
-        cluster.require_level(|| Ok(manifest.settings.clone()), !manifest.acls.is_empty())?;
+        cluster.require_level(&topics, || Ok(manifest.settings.clone()), !manifest.acls.is_empty())?;
         topics.iter().for_each(|topic| warn_of_retention(topic, manifest.time_ms));
         self.prepare(cluster, &id, &manifest, &topics)?;
         eprintln!("Restoring {} from backup {id}.", size(manifest.bytes()));
