@@ -46,7 +46,7 @@ def go():
     catalogue.go("franz-go")()
     builds, modules = catalogue.run("go env", ["go", "env", "GOCACHE", "GOMODCACHE"]).splitlines()
     return {"GOCACHE": builds, "GOMODCACHE": modules, "GOPROXY": "file://%s/cache/download" % modules, "GOSUMDB": "off",
-            "GONOPROXY": "none", "GOTOOLCHAIN": "local"}
+            "GONOPROXY": "none", **catalogue.QUICK_GO}
 
 
 def python():

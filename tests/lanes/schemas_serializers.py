@@ -12,7 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from brokers import LaneFailed, say
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "clients"))
-from catalogue import BUILD, HERE, need_command, node_program, run
+from catalogue import BUILD, HERE, QUICK_GO, need_command, node_program, run
 
 SOURCE = os.path.join(HERE, "serializers")
 SCHEMAS = os.path.join(SOURCE, "schemas.json")
@@ -34,13 +34,9 @@ def python():
 
 
 def go():
-    """The libraries compile faster without optimisation. Go's own packages keep their flags, and so come from the cache of the lane
-    `clients`."""
     need_command("go", "golang-go")
     program = os.path.join(BUILD, "clients", "serializers-go")
-    fast = ["-gcflags=%s/...=-N -l -dwarf=false" % host for host in ("github.com", "google.golang.org")] + ["-ldflags=-s -w"]
-    run("go build", ["go", "build", *fast, "-o", program, "."], cwd=os.path.join(SOURCE, "go"), GOTOOLCHAIN="local",
-        GOFLAGS="-mod=readonly -buildvcs=false")
+    run("go build", ["go", "build", "-o", program, "."], cwd=os.path.join(SOURCE, "go"), **QUICK_GO)
     return [program]
 
 

@@ -16,6 +16,9 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(HERE)))
 BUILD = os.path.join(os.path.abspath(os.environ.get("CARGO_TARGET_DIR", os.path.join(ROOT, "target"))), "ci")
 # The Rust clients compile librdkafka. Optimising it takes minutes, and the lanes send few records.
 QUICK_C = {"CFLAGS": "-O0 -g0", "CXXFLAGS": "-O0 -g0"}
+# Only the hashes of logins are optimised. All Go programs need the same flags, or Go compiles its own packages again.
+QUICK_GO = {"GOFLAGS": "-buildvcs=false '-gcflags=all=-N -l -dwarf=false' -gcflags=crypto/...=-dwarf=false -ldflags=-s", "GOGC": "400",
+            "GOTOOLCHAIN": "local"}
 
 
 class Missing(Exception):
@@ -92,8 +95,7 @@ def go(folder):
     def install():
         need_command("go", "golang-go")
         program = os.path.join(BUILD, "clients", folder)
-        run("go build", ["go", "build", "-o", program, "./" + folder], cwd=os.path.join(HERE, "go"), GOTOOLCHAIN="local",
-            GOFLAGS="-mod=readonly -buildvcs=false")
+        run("go build", ["go", "build", "-o", program, "./" + folder], cwd=os.path.join(HERE, "go"), **QUICK_GO)
         return [program]
     return install
 
