@@ -475,10 +475,14 @@ fn a_failed_writer_blocks_a_table_only_if_its_owner_has_chosen_it() {
     ann.run("INSERT INTO pay VALUES ('a', 1);");
     ann.await_rows("SELECT * FROM sums;", json!([["a", 1]]));
     let answer = ann.0.post("/query", &json!({ "ksql": "SELECT * FROM sums;", "warnings": true })).ok().to_string();
-    assert!(answer.contains("Rows may be old or missing"), "{answer}");
+    assert!(answer.contains("Rows may be old or missing, because a query that you may not see"), "{answer}");
     secured.broker.feed(&["produce", "ann.more"], "bad\n");
     eventually("ERROR", || ann.explain(&own)["state"].take());
     refused(&ann.select("SELECT * FROM sums;"), 50300, &own);
+    run(&secured.broker, "acl allow bob --operation read --topic ann.out", "");
+    eventually(true, || {
+        String::from_utf8_lossy(&bob.select("SELECT * FROM sums;").body).contains("A query that you may not see has failed")
+    });
 }
 
 #[test]

@@ -5,6 +5,7 @@ use crate::error::{ApiError, Code};
 use crate::queries::Deployed;
 use crate::statements::Session;
 use crate::threads::poll_until;
+use ottla_core::security::Operation;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -20,11 +21,13 @@ pub fn await_running(
     poll_until(wait, || {
         let sources = sources(session, metastore, keeper);
         let is_confirmed = |part: &Deployed| session.service.queries.report(part).is_confirmed;
-        starting =
-            sources.iter().find(|deployed| !parts(deployed).iter().all(is_confirmed)).map(|deployed| deployed.query.id.clone());
+        starting = sources.iter().find(|deployed| !parts(deployed).iter().all(is_confirmed)).cloned();
         require_all(session, &sources, table).map(|()| starting.is_none())
     })?;
-    let Some(id) = starting else { return Ok(()) };
+    let Some(starting) = starting else { return Ok(()) };
+    let Some(id) = visible_id(session, &starting) else {
+        return Err(Code::Unavailable.error("A query that you may not see is still starting or restoring its state. Try again."));
+    };
     Err(Code::Unavailable
         .error(format!("The query {id} is still starting or restoring its state. Try again, or see EXPLAIN {id}.")))
 }
@@ -62,12 +65,24 @@ fn depends_on(session: &Session, metastore: &Metastore, reader: &Deployed, write
 fn require_all(session: &Session, sources: &[Deployed], table: &str) -> Result<(), ApiError> {
     for deployed in sources {
         if let Some(failure) = failure(session, deployed) {
-            let id = &deployed.query.id;
+            let Some(id) = visible_id(session, deployed) else {
+                let cause = "A query that you may not see has failed, or lacks its author's rights.";
+                return Err(
+                    Code::Unavailable.error(format!("The table {table} is not current. {cause}\nHint: Ask the table's owner."))
+                );
+            };
             let hint = format!("See EXPLAIN {id}. To read the table's last rows, PAUSE {id}.");
             return Err(Code::Unavailable.error(format!("The table {table} is not current. {failure}\nHint: {hint}")));
         }
     }
     Ok(())
+}
+
+/// The id of a query that the user has written, or may `EXPLAIN`. The id and the errors of others would tell of their statements.
+fn visible_id<'a>(session: &Session, deployed: &'a Deployed) -> Option<&'a str> {
+    let is_author = session.user.name.is_some() && session.user.name == deployed.deployment.author;
+    let topics = session.service.processing_log.others(deployed.topics());
+    (is_author || session.user.require(Operation::Describe, topics).is_ok()).then_some(&deployed.query.id)
 }
 
 /// The parts of a query that have a report each. None if a user has paused it.
@@ -94,10 +109,13 @@ fn failure(session: &Session, deployed: &Deployed) -> Option<String> {
 
 /// A sentence for a warning, if the query does not work at the moment.
 pub fn standstill(session: &Session, deployed: &Deployed) -> Option<String> {
-    let (id, report) = (&deployed.query.id, session.service.queries.report(deployed));
+    let report = session.service.queries.report(deployed);
     let how = match report.state(deployed) {
         "RUNNING" => report.status.problem.map(|_| "waits".to_owned())?,
         state => format!("is in the state {state}"),
     };
-    Some(format!("Rows may be old or missing, because the query {id} {how}. See EXPLAIN {id}."))
+    Some(match visible_id(session, deployed) {
+        Some(id) => format!("Rows may be old or missing, because the query {id} {how}. See EXPLAIN {id}."),
+        None => format!("Rows may be old or missing, because a query that you may not see {how}."),
+    })
 }
