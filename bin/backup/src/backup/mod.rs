@@ -7,7 +7,7 @@ mod import;
 mod lock;
 mod manifest;
 mod owner;
-mod repository;
+pub(crate) mod repository;
 mod restore;
 
 use self::manifest::Manifest;

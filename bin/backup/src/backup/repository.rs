@@ -25,7 +25,7 @@ use std::time::Duration;
 /// A new backup reads at most so many earlier manifests.
 const PREDECESSORS: usize = 8;
 /// The commands without `--patience-ms` retry a request to a bucket for this time.
-pub(super) const PATIENCE: Duration = Duration::from_secs(30);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
 /// A deletion checks its lock after so many objects.
 const DELETIONS_PER_CHECK: usize = 1_000;
 
@@ -40,7 +40,7 @@ pub(super) struct Source {
 }
 
 #[derive(Debug, Args)]
-pub(super) struct StoreConfig {
+pub(crate) struct StoreConfig {
     /// A properties file with the settings of a bucket, such as s3.endpoint. Without it, the command reads the variables
     /// AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION and AWS_ENDPOINT_URL.
     #[arg(long, value_name = "FILE")]
@@ -60,7 +60,7 @@ impl StoreConfig {
     }
 
     /// clap does not parse the place, because its error would repeat a password in a URL.
-    fn settings(&self, place: &str) -> Result<StoreSettings> {
+    pub(crate) fn settings(&self, place: &str) -> Result<StoreSettings> {
         let lines = self.store_config.as_deref().map(read_properties).transpose()?.unwrap_or_default();
         if let Some(line) = lines.iter().find(|line| !KEYS.contains(&line.name.as_str())) {
             return Err(format!("line {} of the --store-config file must set one of {}", line.number, KEYS.join(", ")).into());
