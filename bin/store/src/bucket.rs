@@ -1,8 +1,10 @@
 //! Makes the client of an S3 bucket. The client takes its endpoint and keys only from [`StoreSettings`].
 
 use crate::StoreSettings;
+use crate::key_file::{DEFAULT_PROFILE, KeyFile, Renewed};
 use object_store::aws::{AmazonS3, AmazonS3Builder};
 use object_store::{BackoffConfig, ClientOptions, RetryConfig};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// A request fails after this time. A segment object then needs 35 KB/s.
@@ -53,5 +55,21 @@ pub(crate) fn client(bucket: &str, settings: &StoreSettings) -> object_store::Re
     for (name, value) in &settings.credentials {
         builder = builder.with_config(name.to_ascii_lowercase().parse()?, value);
     }
+    if let Some(keys) = renewed(settings).map_err(|why| object_store::Error::Generic { store: "S3", source: why.into() })? {
+        builder = builder.with_credentials(Arc::new(keys));
+    }
     builder.build()
+}
+
+/// The keys, if they are from a file.
+fn renewed(settings: &StoreSettings) -> Result<Option<Renewed>, String> {
+    if let Some(file) = &settings.key_file {
+        return Ok(Some(Renewed::new(file.clone(), file.read()?)));
+    }
+    let Some(path) = settings.origin.clone() else { return Ok(None) };
+    // Properties have escapes and other separators too. Keys that are written so stay as they were read.
+    let (file, given) =
+        (KeyFile { path, profile: DEFAULT_PROFILE.to_owned() }, settings.credentials.iter().map(|(_, value)| value));
+    let first = file.read().ok().filter(|keys| [&keys.key_id, &keys.secret_key].into_iter().chain(&keys.token).eq(given));
+    Ok(first.map(|keys| Renewed::new(file, keys)))
 }

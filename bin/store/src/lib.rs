@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `place` | a folder, or `s3://bucket/prefix` |
 //! | `settings` | the endpoint and the keys, from settings or AWS's variables |
+//! | `key_file` | keys that another program renews |
 //! | `store`, `bucket` | writes, reads, lists and deletes objects |
 //! | `download` | collects the bytes of an object, with their checksum |
 //! | `folders` | makes new folders and deletions durable |
@@ -15,6 +16,7 @@ mod bucket;
 mod download;
 mod error;
 mod folders;
+mod key_file;
 mod layout;
 mod place;
 mod settings;

@@ -1,16 +1,20 @@
 //! Reads the endpoint and the keys of a bucket from settings, or else from AWS's variables. This module does no I/O.
 
 use crate::Place;
+use crate::key_file::{DEFAULT_PROFILE, KeyFile};
 use std::fmt;
+use std::path::PathBuf;
 use std::time::Duration;
 
 /// The settings of a bucket, without the caller's prefix.
-pub const KEYS: [&str; 11] = [
+pub const KEYS: [&str; 13] = [
     ENDPOINT,
     REGION,
     KEY_SETTINGS[0],
     KEY_SETTINGS[1],
     KEY_SETTINGS[2],
+    KEY_FILE,
+    PROFILE,
     INSTANCE_ROLE,
     CHECKSUM,
     ENCRYPTION,
@@ -21,14 +25,16 @@ pub const KEYS: [&str; 11] = [
 
 const ENDPOINT: &str = "s3.endpoint";
 const REGION: &str = "s3.region";
+const KEY_FILE: &str = "s3.credentials.file";
+const PROFILE: &str = "s3.profile";
 const INSTANCE_ROLE: &str = "s3.instance.role";
 const CHECKSUM: &str = "s3.checksum";
 const ENCRYPTION: &str = "s3.encryption";
 const KMS_KEY: &str = "s3.kms.key.id";
 const ADDRESS_STYLE: &str = "s3.address.style";
 const BULK_DELETE: &str = "s3.bulk.delete";
-const KEY_SETTINGS: [&str; 3] = ["s3.access.key.id", "s3.secret.access.key", "s3.session.token"];
-const KEY_VARIABLES: [&str; 3] = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"];
+pub(crate) const KEY_SETTINGS: [&str; 3] = ["s3.access.key.id", "s3.secret.access.key", "s3.session.token"];
+pub(crate) const KEY_VARIABLES: [&str; 3] = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"];
 /// EKS and ECS give a role to a container with these variables.
 const ROLE_VARIABLES: [&str; 6] = [
     "AWS_WEB_IDENTITY_TOKEN_FILE",
@@ -49,6 +55,10 @@ pub struct StoreSettings {
     pub(crate) region: Option<String>,
     /// The keys or the role, by the names of AWS's variables.
     pub(crate) credentials: Vec<(&'static str, String)>,
+    /// The file that has the keys instead.
+    pub(crate) key_file: Option<KeyFile>,
+    /// The file that had the settings.
+    pub(crate) origin: Option<PathBuf>,
     pub(crate) dialect: Dialect,
     pub(crate) patience: Option<Duration>,
 }
@@ -97,8 +107,17 @@ impl StoreSettings {
     /// A sentence that names the setting to change, and never its value.
     pub fn read(place: Place, prefix: &str, setting: Lookup<'_>, variable: Lookup<'_>) -> Result<StoreSettings, String> {
         if matches!(place, Place::Folder(_)) {
-            let (credentials, dialect) = Default::default();
-            return Ok(StoreSettings { place, endpoint: None, region: None, credentials, dialect, patience: None });
+            let (credentials, key_file, origin, dialect) = Default::default();
+            return Ok(StoreSettings {
+                place,
+                endpoint: None,
+                region: None,
+                credentials,
+                key_file,
+                origin,
+                dialect,
+                patience: None,
+            });
         }
         let given = |value: Option<String>| Some(value?.trim().to_string()).filter(|value| !value.is_empty());
         let setting = |key: &str| given(setting(&format!("{prefix}{key}")));
@@ -113,7 +132,9 @@ impl StoreSettings {
         if region.as_deref().is_some_and(|region| !consists_of(region, "-_")) {
             return Err(format!("{prefix}{REGION} or AWS_REGION must be a name like eu-west-1"));
         }
-        let (credentials, dialect) = (credentials(prefix, &setting, &variable)?, Dialect::read(prefix, &setting)?);
+        let key_file = key_file(prefix, &setting, &variable)?;
+        let credentials = if key_file.is_some() { Vec::new() } else { credentials(prefix, &setting, &variable)? };
+        let dialect = Dialect::read(prefix, &setting)?;
         let endpoint = match (&place, endpoint) {
             (Place::Bucket { bucket, .. }, Some(endpoint)) if dialect.is_virtual_hosted => {
                 let hosted = Some(endpoint.replacen("://", &format!("://{bucket}."), 1)).filter(|hosted| is_endpoint(hosted));
@@ -121,7 +142,7 @@ impl StoreSettings {
             }
             (_, endpoint) => endpoint,
         };
-        Ok(StoreSettings { place, endpoint, region, credentials, dialect, patience: None })
+        Ok(StoreSettings { place, endpoint, region, credentials, key_file, origin: None, dialect, patience: None })
     }
 
     /// Repeats a request for at least this time while the bucket is away or asks to slow down. Without it, the store gives up after
@@ -129,6 +150,13 @@ impl StoreSettings {
     #[must_use]
     pub fn with_patience(self, patience: Duration) -> StoreSettings {
         StoreSettings { patience: Some(patience), ..self }
+    }
+
+    /// Names the file that had the settings, without a prefix. If the keys are from there, the store follows their changes.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_origin(self, origin: Option<PathBuf>) -> StoreSettings {
+        StoreSettings { origin, ..self }
     }
 
     /// The place.
@@ -160,6 +188,25 @@ impl fmt::Debug for StoreSettings {
     }
 }
 
+/// Settings come before variables, and among the variables the keys come first, as in AWS's tools.
+fn key_file(prefix: &str, setting: Lookup<'_>, variable: Lookup<'_>) -> Result<Option<KeyFile>, String> {
+    let has_role = setting(INSTANCE_ROLE).is_some_and(|value| !value.eq_ignore_ascii_case("false"));
+    let has_other = has_role || KEY_SETTINGS.iter().any(|key| setting(key).is_some());
+    let is_set = setting(KEY_FILE).or_else(|| setting(PROFILE)).is_some();
+    if is_set && has_other {
+        return Err(format!("{prefix}{KEY_FILE} and {prefix}{PROFILE} exclude {prefix}{INSTANCE_ROLE} and keys in settings"));
+    }
+    let path = setting(KEY_FILE).or_else(|| variable("AWS_SHARED_CREDENTIALS_FILE"));
+    let profile = setting(PROFILE).or_else(|| variable("AWS_PROFILE"));
+    let has_keys = has_other || KEY_VARIABLES[..2].iter().any(|name| variable(name).is_some());
+    if !is_set && (has_keys || (path.is_none() && profile.is_none())) {
+        return Ok(None);
+    }
+    let path = path.or_else(|| Some(format!("{}/.aws/credentials", variable("HOME")?)));
+    let path = path.ok_or_else(|| format!("a profile needs {prefix}{KEY_FILE}, because HOME is not set"))?.into();
+    Ok(Some(KeyFile { path, profile: profile.unwrap_or_else(|| DEFAULT_PROFILE.to_owned()) }))
+}
+
 fn credentials(prefix: &str, setting: Lookup<'_>, variable: Lookup<'_>) -> Result<Vec<(&'static str, String)>, String> {
     let has_role = setting(INSTANCE_ROLE).map_or(Ok(false), |value| value.to_ascii_lowercase().parse());
     if has_role.map_err(|_| format!("{prefix}{INSTANCE_ROLE} must be true or false"))? {
@@ -183,8 +230,8 @@ fn credentials(prefix: &str, setting: Lookup<'_>, variable: Lookup<'_>) -> Resul
         [Some(_), None, _] => Err(format!("{} is set, so set {} too", names[0], names[1])),
         [None, Some(_), _] => Err(format!("{} is set, so set {} too", names[1], names[0])),
         [None, None, _] => Err(format!(
-            "the bucket needs keys: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or {prefix}{} and {prefix}{}. \
-             To use the role of this machine, set {prefix}{INSTANCE_ROLE}=true",
+            "the bucket needs keys: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or {prefix}{} and {prefix}{}, or \
+             {prefix}{KEY_FILE}. To use the role of this machine, set {prefix}{INSTANCE_ROLE}=true",
             KEY_SETTINGS[0], KEY_SETTINGS[1]
         )),
     }

@@ -102,6 +102,16 @@ fn a_folder_keeps_objects_and_names_the_damaged_ones() {
 
 /// Stores an object in a server on loopback, and deletes it. The server asks to slow down so often first. Returns the requests' heads.
 fn requests(more: &[(&str, &str)], refusals: usize) -> Vec<String> {
+    requests_around(more, refusals, None, || {})
+}
+
+/// The same, with the file of the settings, and with some work between the two requests.
+fn requests_around(
+    more: &[(&str, &str)],
+    refusals: usize,
+    origin: Option<&std::path::Path>,
+    between: impl FnOnce(),
+) -> Vec<String> {
     use std::io::{BufRead, BufReader, Read, Write};
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let endpoint = format!("http://{}", listener.local_addr().unwrap());
@@ -120,8 +130,10 @@ fn requests(more: &[(&str, &str)], refusals: usize) -> Vec<String> {
         listener.incoming().take(refusals + 2).enumerate().map(answer).collect()
     });
     let settings = read(&[&[("x.s3.endpoint", endpoint.as_str())], more].concat(), &VARIABLES).unwrap();
+    let settings = settings.with_origin(origin.map(Into::into));
     let store = Store::open(&settings.with_patience(std::time::Duration::from_secs(120))).unwrap();
     store.put("a", vec!["x".into()]).unwrap();
+    between();
     store.delete(&["a".to_string()]).unwrap();
     server.join().unwrap()
 }
@@ -151,4 +163,51 @@ fn requests_have_the_form_that_the_bucket_demands() {
         read(&[("x.s3.checksum", "md5")], &VARIABLES).unwrap_err(),
         "x.s3.checksum must be one of sha256, crc64nvme, none"
     );
+}
+
+#[test]
+fn each_request_has_the_present_keys_of_a_file() {
+    let path = std::env::temp_dir().join(format!("ottla-keys-{}", std::process::id()));
+    let signers = |settings: &[(&str, &str)], origin, first: &str, second: &str| {
+        std::fs::write(&path, first).unwrap();
+        let heads = requests_around(settings, 0, origin, || std::fs::write(&path, second).unwrap());
+        let field = |head: &str, name: &str| Some(head.split_once(name)?.1.split(['/', '\n']).next()?.to_owned());
+        let signer = |head: &String| [field(head, "Credential="), field(head, "security-token: ")].map(Option::unwrap_or_default);
+        heads.iter().map(|head| signer(head).join(":")).collect::<Vec<_>>()
+    };
+    let profile = |id: &str| {
+        let other = "aws_access_key_id=other\naws_secret_access_key=other\naws_session_token=other";
+        format!(
+            "[default]\n{other}\n[ops]\r\naws_access_key_id = {id}\r\naws_secret_access_key = s\naws_session_token = {id}==\n[z]\n{other}"
+        )
+    };
+    let named = [("x.s3.credentials.file", path.to_str().unwrap()), ("x.s3.profile", "ops")];
+    assert_eq!(signers(&named, None, &profile("old"), &profile("new")), ["old:old==", "new:new=="]);
+    assert_eq!(signers(&named, None, &profile("old"), "[ops]\naws_access_key_id=half"), ["old:old==", "old:old=="]);
+
+    let properties = |id: &str| format!("s3.access.key.id={id}\ns3.secret.access.key=s\n");
+    let keys = [("x.s3.access.key.id", "old"), ("x.s3.secret.access.key", "s")];
+    assert_eq!(signers(&keys, Some(path.as_path()), &properties("old"), &properties("new")), ["old:", "new:"]);
+    assert_eq!(signers(&[], Some(path.as_path()), "s3.region=a", &properties("new")), ["sesame:ticket", "sesame:ticket"]);
+
+    let refusal = || Store::open(&read(&named, &[]).unwrap()).unwrap_err().to_string();
+    assert!(refusal().contains("needs aws_access_key_id"), "{}", refusal());
+    std::fs::write(&path, profile("\"sesame\"")).unwrap();
+    assert!(refusal().contains("has a value with quotes") && !refusal().contains("sesame"), "{}", refusal());
+    std::fs::remove_file(&path).unwrap();
+    assert!(refusal().contains("can't be read"), "{}", refusal());
+}
+
+#[test]
+fn a_key_file_is_read_only_on_request() {
+    let file = |settings: &[(&str, &str)], variables: &[(&str, &str)]| {
+        read(settings, variables).map(|it| it.key_file.map(|file| format!("{} {}", file.path.display(), file.profile)))
+    };
+    let (home, profile, set) = (("HOME", "/h"), ("AWS_PROFILE", "ops"), ("x.s3.credentials.file", "/k"));
+    assert!(file(&[], &[home]).unwrap_err().starts_with("the bucket needs keys"));
+    assert_eq!(file(&[], &[home, profile]).unwrap().unwrap(), "/h/.aws/credentials ops");
+    assert_eq!(file(&[], &[("AWS_SHARED_CREDENTIALS_FILE", "/v")]).unwrap().unwrap(), "/v default");
+    assert_eq!(file(&[], &[home, profile, VARIABLES[0], VARIABLES[1]]), Ok(None));
+    assert_eq!(file(&[set, ("x.s3.instance.role", "false")], &VARIABLES).unwrap().unwrap(), "/k default");
+    assert!(file(&[set, ("x.s3.instance.role", "true")], &[]).unwrap_err().contains("exclude"));
 }

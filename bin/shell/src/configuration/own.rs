@@ -81,7 +81,7 @@ pub const REMOTE_STORAGE: &str = "ottla.remote.storage";
 pub const AUDIT_FILE: &str = "ottla.audit.log.file";
 
 /// All settings of Ottla.
-pub const OWN_SETTINGS: [OwnSetting; 39] = [
+pub const OWN_SETTINGS: [OwnSetting; 41] = [
     setting(
         CLUSTER_ID,
         None,
@@ -197,6 +197,8 @@ pub const OWN_SETTINGS: [OwnSetting; 39] = [
     secret("ottla.remote.s3.access.key.id", "Access key for the bucket. The default is AWS_ACCESS_KEY_ID."),
     secret("ottla.remote.s3.secret.access.key", "Secret of that key. The default is AWS_SECRET_ACCESS_KEY."),
     secret("ottla.remote.s3.session.token", "Token of a temporary key. The default is AWS_SESSION_TOKEN."),
+    setting("ottla.remote.s3.credentials.file", None, "File with the keys, in AWS's format. The broker follows its changes."),
+    setting("ottla.remote.s3.profile", None, "Profile in that file. The default is AWS_PROFILE, or else default."),
     setting("ottla.remote.s3.instance.role", Some("false"), "Gets the keys from the role of this machine or container."),
     setting("ottla.remote.s3.checksum", Some("sha256"), "Checksum that each upload carries: sha256, crc64nvme or none."),
     setting("ottla.remote.s3.encryption", Some("none"), "Server-side encryption: none, AES256, aws:kms or aws:kms:dsse."),
