@@ -1,7 +1,9 @@
 //! Tests `ottla backup` with a folder. The lane `backup` has a bucket, three brokers, logins and kills.
 
 mod interleaved;
+mod leaderless;
 mod letters;
+mod nightly;
 mod places;
 
 use crate::broker::{Broker, Process, ottla};

@@ -269,7 +269,9 @@ def lane():
         wait_registered(cluster.bootstrap)
         for topic, (partitions, _, _) in TOPICS.items():
             must(binary(), "topic", "create", topic, "--partitions", str(partitions), "--replication-factor", "3", "--bootstrap", cluster.bootstrap)
+        must(binary(), "backup", "create", "--job", "nightly", "--to", os.path.join(cluster.folder, "backups"), "--bootstrap", cluster.bootstrap)
         with Load(cluster.bootstrap) as load:
+            prometheus.expect("time() - ottla_backup_timestamp_seconds < 3600")
             prometheus.expect("sum(up) == 3 and count(count by (consumergroup) (kafka_consumergroup_lag)) == %d" % len(GROUPS))
             prometheus.expect("ottla_share_group_dead_records_total > 0")
             begin = int(time.time()) + WARM_SECONDS

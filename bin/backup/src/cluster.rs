@@ -7,7 +7,7 @@ use ottla_core::api::import::IMPORT_CLIENT_ID;
 use ottla_core::protocol::messages::describe_configs::response::Configs;
 use ottla_core::protocol::{ErrorCode, Uuid};
 use ottla_tools::cli::Reach;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
@@ -29,6 +29,8 @@ pub(crate) struct Leader {
 #[derive(Debug)]
 pub(crate) struct Cluster {
     pub client: Client,
+    /// The partitions that a backup does without, because they have no leader.
+    pub away: BTreeSet<TopicPartition>,
     leaders: BTreeMap<TopicPartition, Leader>,
 }
 
@@ -39,7 +41,7 @@ pub(crate) fn passing(about: impl std::fmt::Display) -> Error {
 
 impl Cluster {
     pub(crate) fn new(client: Client) -> Cluster {
-        Cluster { client: client.with_request_timeout(REQUEST_TIMEOUT), leaders: BTreeMap::new() }
+        Cluster { client: client.with_request_timeout(REQUEST_TIMEOUT), away: BTreeSet::new(), leaders: BTreeMap::new() }
     }
 
     /// The cluster that a command imports into.

@@ -20,6 +20,10 @@ impl Error {
     pub(crate) fn is(&self, code: ottla_core::protocol::ErrorCode) -> bool {
         matches!(self, Error::Cluster(failure) if failure.is(code))
     }
+
+    pub(crate) fn may_pass(&self) -> bool {
+        matches!(self, Error::Cluster(failure) if failure.may_pass())
+    }
 }
 
 /// Prints the error, if there is one.

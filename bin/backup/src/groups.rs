@@ -107,6 +107,11 @@ pub(crate) enum Pending {
 impl Cluster {
     /// All groups with their offsets. It sends no FindCoordinator, which would create a topic in a cluster without groups.
     pub(crate) fn groups(&mut self, pending: Pending) -> Result<Groups> {
+        self.groups_beside(pending, None)
+    }
+
+    /// The same. If there is an earlier listing, the share groups come from there.
+    pub(crate) fn groups_beside(&mut self, pending: Pending, earlier: Option<&Groups>) -> Result<Groups> {
         let (coordinators, brokers) = (self.load_leaders(Some(&[CONSUMER_OFFSETS]))?, self.brokers()?);
         let mut groups = Groups::new();
         for broker in &brokers {
@@ -114,6 +119,12 @@ impl Cluster {
             for listed in self.client.groups_at(*broker, &[], &[])? {
                 let is_share = listed.group_type.eq_ignore_ascii_case("share");
                 let has_members = !["Empty", "Dead"].contains(&listed.group_state.as_str());
+                if let Some(known) =
+                    earlier.and_then(|all| all.get(listed.group_id.as_str())).filter(|it| is_share && it.is_share)
+                {
+                    groups.insert(listed.group_id.to_string(), known.clone());
+                    continue;
+                }
                 groups.insert(listed.group_id.to_string(), Group { is_share, has_members, ..Group::default() });
                 if is_share { sharing.push(listed.group_id) } else { others.push(listed.group_id) }
             }
@@ -121,7 +132,7 @@ impl Cluster {
             sharing.chunks(GROUPS_PER_REQUEST).try_for_each(|ids| self.add_share_offsets(*broker, ids, &mut groups))?;
         }
         // No broker lists the groups of a coordinator that is away or moves.
-        let is_whole = coordinators.values().all(|leader| brokers.contains(&leader.broker));
+        let is_whole = coordinators.iter().all(|(at, leader)| brokers.contains(&leader.broker) || self.away.contains(at));
         if is_whole && coordinators == self.load_leaders(Some(&[CONSUMER_OFFSETS]))? {
             Ok(groups)
         } else {

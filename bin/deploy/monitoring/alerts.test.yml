@@ -426,6 +426,25 @@ tests:
       - {series: 'ottla_open_controllers{job="ottla", instance="a"}', values: '1 0x2'}
     alert_rule_test: [{alertname: OttlaControllerOpen, eval_time: 2m, exp_alerts: []}]
 
+  - name: "OttlaBackupOld fires: the job has stopped, and no broker has its time any more"
+    interval: 1m
+    input_series:
+      - {series: 'ottla_backup_timestamp_seconds{job="ottla", instance="a", backup="nightly"}', values: '60x10'}
+    alert_rule_test:
+      - alertname: OttlaBackupOld
+        eval_time: 28h
+        exp_alerts:
+          - exp_labels: {job: ottla, backup: nightly, severity: warning}
+            exp_annotations:
+              summary: The job nightly has made no good backup of ottla for more than 26 hours.
+              runbook_url: http://localhost:8080/docs/alerts.html#the-last-backup-is-old
+  - name: "OttlaBackupOld is quiet: another broker has the time of a later backup"
+    interval: 1h
+    input_series:
+      - {series: 'ottla_backup_timestamp_seconds{job="ottla", instance="a", backup="nightly"}', values: '60x10'}
+      - {series: 'ottla_backup_timestamp_seconds{job="ottla", instance="b", backup="nightly"}', values: '_x11 60x12 86400x4'}
+    alert_rule_test: [{alertname: OttlaBackupOld, eval_time: 28h, exp_alerts: []}]
+
   - name: "OttlaSqlQueryStopped fires: the error stays"
     interval: 1m
     input_series:

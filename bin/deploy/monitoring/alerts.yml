@@ -176,6 +176,15 @@ groups:
           summary: "{{ $labels.instance }} has found a remote object damaged or missing."
           runbook_url: http://localhost:8080/docs/alerts.html#a-remote-object-is-damaged
 
+      # The time is an offset of a group. The range outlasts the move of its coordinator, and its expiry after a week.
+      - alert: OttlaBackupOld
+        expr: time() - max by (job, backup) (max_over_time(ottla_backup_timestamp_seconds[4w])) > 26 * 3600
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The job {{ $labels.backup }} has made no good backup of {{ $labels.job }} for more than 26 hours."
+          runbook_url: http://localhost:8080/docs/alerts.html#the-last-backup-is-old
+
       - alert: OttlaCertificateExpires
         expr: ottla_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels: {severity: warning}

@@ -1,5 +1,5 @@
 //! Checks that the book's page of metrics agrees with `/metrics` of a running broker. That broker has a topic, a consumer group,
-//! a share group and a TLS certificate, so that their metrics appear, too.
+//! a share group, a backup and a TLS certificate, so that their metrics appear, too.
 
 use super::{expect, section, with_generated};
 use crate::broker::{Broker, free_port};
@@ -46,6 +46,7 @@ pub(super) fn scraped(test: &str) -> String {
     ] {
         broker.print(&command.split(' ').collect::<Vec<_>>());
     }
+    broker.print(&["backup", "create", "--job", "nightly", "--to", &broker.folder.join("place").display().to_string()]);
     let start = Instant::now();
     loop {
         let (_, page) = get(&at, "/metrics");

@@ -6,6 +6,7 @@
 //! Offsets that the cluster can't read become a gap. The next backup does not continue such a partition, so it tries them again.
 
 use super::manifest::{Manifest, SavedLog, SavedObject, SavedTopic, folder};
+use super::owner::Owner;
 use super::repository::{Listing, Repository};
 use crate::cluster::Cluster;
 use crate::error::{Error, Result};
@@ -18,7 +19,7 @@ use bytes::Bytes;
 use ottla_client::TopicPartition;
 use ottla_core::protocol::ErrorCode;
 use ottla_store::{SEGMENT_OBJECT_BYTES, SegmentObject};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -27,12 +28,18 @@ use std::time::{Duration, Instant};
 /// The draft is written at most so often, and takes at most a twentieth of one thread's time.
 const DRAFT_INTERVAL: Duration = Duration::from_secs(5);
 const DRAFT_REST: u32 = 20;
+/// The leader epoch of a batch lies here.
+const EPOCH_AT: Range<usize> = 12..16;
 
 /// The state of one run, which its threads share.
 pub(super) struct Copier<'a> {
     repository: &'a Repository,
     /// The objects that need no second write.
     trusted: Option<Listing>,
+    /// The names that no object may get: see `deletion`.
+    doomed: BTreeSet<String>,
+    /// The folders whose logs this run has compared with their partitions.
+    seen: Mutex<BTreeSet<String>>,
     /// By their folders.
     logs: Mutex<BTreeMap<String, SavedLog>>,
     /// When the last pass over each compacted partition began.
@@ -66,15 +73,19 @@ impl<'a> Copier<'a> {
     }
 
     fn after(repository: &'a Repository, predecessors: impl Iterator<Item = Manifest>) -> Result<Copier<'a>> {
-        let (listing, mut logs) = (repository.objects()?, BTreeMap::new());
+        let doomed = repository.doomed()?;
+        let (listing, mut logs) = (repository.objects()?.without(&doomed), BTreeMap::new());
         for SavedTopic { topic, logs: saved } in predecessors.flat_map(|manifest| manifest.topics) {
             let saved = (0..).map(|number| folder(&topic, number)).zip(saved).filter(|_| !topic.is_compacted());
-            let saved = saved.filter(|(_, log)| log.gaps.is_empty());
+            let saved =
+                saved.filter(|(_, log)| log.gaps.is_empty()).map(|(folder, log)| (folder, SavedLog { is_cut_off: false, ..log }));
             logs.extend(saved.filter(|(folder, log)| log.objects.iter().all(|object| listing.has(folder, &object.get()))));
         }
         Ok(Copier {
             repository,
             trusted: Some(listing),
+            doomed,
+            seen: Mutex::default(),
             logs: Mutex::new(logs),
             read_at: Mutex::default(),
             draft_due: Mutex::new(Instant::now()),
@@ -99,6 +110,30 @@ impl<'a> Copier<'a> {
                 logs: (0..topic.partitions).map(|number| log(topic, number)).collect(),
             })
             .collect()
+    }
+
+    /// The topics of the finished backup. A partition that is away gets the records of this run, or those of an earlier backup of
+    /// `owner` if they reach further.
+    pub(super) fn finished(&self, topics: &[Topic], away: &BTreeSet<TopicPartition>, owner: &Owner) -> Result<Vec<SavedTopic>> {
+        let (mut all, mut earlier) = (self.saved(topics), BTreeMap::new());
+        if away.is_empty() {
+            return Ok(all);
+        }
+        let listing = self.repository.objects()?.without(&self.doomed);
+        let predecessors = self.repository.predecessors()?.into_iter().filter(|it| Owner::of(it).continues_as(owner));
+        for SavedTopic { topic, logs } in predecessors.flat_map(|manifest| manifest.topics) {
+            let logs = (0..).map(|number| folder(&topic, number)).zip(logs);
+            earlier.extend(logs.filter(|(folder, log)| log.objects.iter().all(|object| listing.has(folder, &object.get()))));
+        }
+        for SavedTopic { topic, logs } in &mut all {
+            for (at, log) in topic.partitions().zip(logs).filter(|(at, _)| away.contains(at)) {
+                let folder = folder(topic, at.partition);
+                let own = Some(std::mem::take(log)).filter(|_| locked(&self.seen).contains(&folder));
+                let best = earlier.remove(&folder).into_iter().chain(own).max_by_key(|log| (!log.objects.is_empty(), log.end));
+                *log = SavedLog { is_cut_off: true, ..best.unwrap_or_default() };
+            }
+        }
+        Ok(all)
     }
 
     /// Writes the draft, if that is due and no other thread does it.
@@ -146,6 +181,7 @@ impl<'a> Copier<'a> {
             log.gaps.retain(|gap| continues && gap.end > extent.start);
             (log.start, log.end) = (extent.start, from);
         });
+        locked(&self.seen).insert(folder.clone());
         let is_whole = match self.write_around_gaps(cluster, all, &folder, at, from..extent.end) {
             Err(error) if error.is(ErrorCode::OffsetOutOfRange) => false,
             is_whole => is_whole?,
@@ -213,7 +249,7 @@ impl<'a> Copier<'a> {
         let mut batches = batches.fuse();
         std::thread::scope(|scope| {
             // A write begins while the one before it waits for the store. The log gets only durable objects, in their order.
-            let chunks = std::iter::from_fn(|| next_chunk(&mut batches).transpose());
+            let chunks = std::iter::from_fn(|| self.next_chunk(folder, &mut batches).transpose());
             let writes = chunks.map(|chunk| chunk.map(|chunk| scope.spawn(move || self.write_object(folder, chunk))));
             read_ahead(writes, |write| {
                 let Chunk { object, last_crc, records, .. } = join(write)?;
@@ -248,7 +284,23 @@ impl<'a> Copier<'a> {
     /// Whether a second reading makes the same objects, so that no compaction has overtaken the first.
     fn reads_the_same(&self, cluster: &mut Cluster, folder: &str, at: &TopicPartition, extent: Range<i64>) -> bool {
         let (objects, mut batches) = (self.with_log(folder, |log| log.objects.clone()), cluster.batches_in_responses(at, extent));
-        objects.iter().all(|saved| matches!(next_chunk(&mut batches), Ok(Some(chunk)) if chunk.object == saved.get()))
+        objects
+            .iter()
+            .all(|saved| matches!(self.next_chunk(folder, &mut batches), Ok(Some(chunk)) if chunk.object == saved.get()))
+    }
+
+    /// The next chunk, with a name that is not doomed. Another leader epoch in its first batch gives it another checksum. The CRC of
+    /// the batch does not cover that field, and a restore replaces it.
+    fn next_chunk(&self, folder: &str, batches: &mut impl Iterator<Item = Result<(Batch, Bytes)>>) -> Result<Option<Chunk>> {
+        let (Some(mut chunk), mut epoch) = (next_chunk(batches)?, 0_i32) else { return Ok(None) };
+        while self.doomed.contains(&chunk.object.name(folder)) {
+            let mut first = chunk.parts[0].to_vec();
+            first[EPOCH_AT].copy_from_slice(&epoch.to_be_bytes());
+            chunk.parts[0] = first.into();
+            chunk.object = SegmentObject::of(chunk.object.base_offset, chunk.object.end_offset, &chunk.parts);
+            epoch += 1;
+        }
+        Ok(Some(chunk))
     }
 
     fn with_log<T>(&self, folder: &str, work: impl FnOnce(&mut SavedLog) -> T) -> T {

@@ -4,6 +4,8 @@
 
 use super::copy::Copier;
 use super::cut::Cut;
+use super::job::Job;
+use super::keep::Keep;
 use super::manifest::Manifest;
 use super::repository::StoreConfig;
 use crate::access::{Users, acl_row};
@@ -16,6 +18,7 @@ use crate::progress::{size, warn};
 use crate::topics::{Selection, Topic};
 use ottla_core::protocol::ErrorCode;
 use ottla_tools::cli::{Reach, print};
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
 /// The command takes the cut after a pass that is this short, or after so many passes.
@@ -43,6 +46,10 @@ pub struct Create {
     #[arg(long)]
     take_over: bool,
     #[command(flatten)]
+    keep: Keep,
+    #[command(flatten)]
+    job: Job,
+    #[command(flatten)]
     threads: Threads,
     #[command(flatten)]
     reach: Reach,
@@ -52,6 +59,9 @@ impl Create {
     pub(super) fn run(self) -> Result<()> {
         let cluster = &mut self.cluster();
         cluster.require_super_user()?;
+        if let Err(error) = self.job.begin(cluster) {
+            warn(format!("the cluster can't tell the time of the job's last backup: {error}"));
+        }
         // A refusal should come before hours of copying.
         self.users(cluster)?;
         self.selection.check("the cluster", self.topics(cluster)?.iter())?;
@@ -64,19 +74,23 @@ impl Create {
         let (topics, Cut { mut groups, time_ms, .. }) = self.copy_to_a_cut(cluster, &copier)?;
         keep_topics(&mut groups, |name| topics.binary_search_by(|topic| topic.name.as_str().cmp(name)).is_ok());
         let is_adopting = cluster.topics(&self.selection)?.values().any(|topic| topic.import().is_some());
-        let manifest = Manifest {
+        let is_partial = !self.selection.topic.is_empty() || !self.selection.exclude_topic.is_empty() || is_adopting;
+        let mut manifest = Manifest {
             cluster: owner.cluster.clone(),
             birth: owner.birth.clone(),
             time_ms,
-            is_partial: !self.selection.topic.is_empty() || !self.selection.exclude_topic.is_empty() || is_adopting,
+            is_partial,
+            selection: is_partial.then(|| self.choice()),
+            lacks: Vec::new(),
             is_full: false,
-            topics: copier.saved(&topics),
+            topics: copier.finished(&topics, &cluster.away, &owner)?,
             groups,
             settings: cluster.settings()?,
             users: self.users(cluster)?,
             acls: cluster.acls()?.iter().flatten().map(acl_row).collect(),
             quotas: cluster.quotas()?,
         };
+        manifest.allow_for(&cluster.away);
         if owner.birth.is_some() && !owner.continues_as(&cluster.owner()?) {
             return Err("another cluster has replaced the one with which the backup began".into());
         }
@@ -95,14 +109,23 @@ impl Create {
         print(&format!("{id}\n"))?;
         let gaps = manifest.gaps();
         super::print_gaps(&gaps);
-        if gaps.is_empty() {
-            return Ok(());
+        if !gaps.is_empty() {
+            let remedy = "see `ottla cluster status`, `ottla damage list` and the brokers' logs";
+            return Err(format!("backup {id} has {} gap(s), and all other records; {remedy}", gaps.len()).into());
         }
-        Err(format!(
-            "backup {id} has {} gap(s), and all other records; see `ottla damage list` and the brokers' logs",
-            gaps.len()
-        )
-        .into())
+        let stored = self.job.succeed(cluster, time_ms);
+        self.keep
+            .apply(&repository, &manifest)
+            .map_err(|error| format!("backup {id} is whole, but --keep has failed: {error}"))?;
+        Ok(stored.map_err(|error| format!("backup {id} is whole, but the cluster has not stored its time for --job: {error}"))?)
+    }
+
+    /// The options that choose topics, in one order.
+    fn choice(&self) -> String {
+        let chosen = self.selection.topic.iter().map(|name| format!("+{}", name.trim()));
+        let words: BTreeSet<String> =
+            chosen.chain(self.selection.exclude_topic.iter().map(|name| format!("-{}", name.trim()))).collect();
+        Vec::from_iter(words).join(" ")
     }
 
     fn cluster(&self) -> Cluster {
@@ -133,15 +156,22 @@ impl Create {
         find_moment(CUT_BACKOFF, || match self.catch_up(cluster, copier) {
             // A client has deleted a topic meanwhile.
             Err(error) if error.is(ErrorCode::UnknownTopicOrPartition) => Ok(Err(error)),
+            // A partition has lost its leader meanwhile.
+            Err(error) if error.may_pass() && self.has_lost_a_leader(cluster) => Ok(Err(error)),
             Err(error) => Err(error),
             Ok(()) => Ok(self.finish(cluster, copier)),
         })
     }
 
+    fn has_lost_a_leader(&self, cluster: &mut Cluster) -> bool {
+        self.topics(cluster).and_then(|topics| cluster.await_leaders(&topics)).unwrap_or(false)
+    }
+
     fn catch_up(&self, cluster: &mut Cluster, copier: &Copier<'_>) -> Result<()> {
         for _ in 0..PASSES {
             let (began, topics) = (Instant::now(), self.topics(cluster)?);
-            let partitions: Vec<_> = topics.iter().flat_map(Topic::partitions).collect();
+            cluster.await_leaders(&topics)?;
+            let partitions: Vec<_> = topics.iter().flat_map(Topic::partitions).filter(|at| !cluster.away.contains(at)).collect();
             let is_whole = self.pass(copier, &topics, &cluster.retry(|cluster| cluster.extents(&partitions))?)?;
             if is_whole && began.elapsed() < SHORT_PASS {
                 break;
@@ -165,10 +195,11 @@ impl Create {
         Ok((topics, cut))
     }
 
-    /// Copies all partitions. Returns whether each new offset still had its record.
+    /// Copies all partitions that have an extent. Returns whether each new offset still had its record.
     fn pass(&self, copier: &Copier<'_>, topics: &[Topic], extents: &Extents) -> Result<bool> {
         copier.write_draft(topics)?;
-        let partitions: Vec<_> = topics.iter().flat_map(|topic| topic.partitions().map(move |at| (topic, at))).collect();
+        let partitions = topics.iter().flat_map(|topic| topic.partitions().map(move |at| (topic, at)));
+        let partitions: Vec<_> = partitions.filter(|(_, at)| extents.contains_key(at)).collect();
         partitions.iter().for_each(|(topic, at)| copier.expect(topic, at, &extents[at]));
         let whole = self.threads.map(
             &partitions,

@@ -35,7 +35,7 @@ pub(super) struct Cut {
 impl Cut {
     /// Tries once. The cut is valid only after [`Cut::check_commits`] and [`Cut::check_leaders`].
     pub(super) fn take(cluster: &mut Cluster, topics: &[Topic]) -> Result<Cut> {
-        let leaders = leaders(cluster, topics)?;
+        let mut leaders = leaders(cluster, topics)?;
         let is_same = |topic: &Topic| {
             let own =
                 leaders.range(TopicPartition::new(&topic.name.as_str().into(), 0)..).take_while(|(at, _)| at.topic == topic.name);
@@ -44,15 +44,18 @@ impl Cut {
         if let Some(topic) = topics.iter().find(|topic| !is_same(topic)) {
             return Err(format!("topic {} has changed", topic.name).into());
         }
-        let partitions: Vec<_> = topics.iter().flat_map(Topic::partitions).collect();
+        let partitions: Vec<_> = topics.iter().flat_map(Topic::partitions).filter(|at| !cluster.away.contains(at)).collect();
+        leaders.retain(|at, _| !cluster.away.contains(at));
         let logs: Vec<_> = leaders.keys().filter(|at| at.topic == TRANSACTION_STATE).cloned().collect();
         let coordinators = logs.iter().map(|at| Ok(cluster.leader(at)?.broker)).collect::<Result<BTreeSet<i32>>>()?;
         let starts = cluster.offsets(&partitions, EARLIEST)?;
+        // A broker holds the offsets of a share group back while it looks for a leader, which would use up the pause.
+        let shares = if cluster.away.is_empty() { None } else { Some(cluster.groups(Pending::Ignore)?) };
         let cut = pause(cluster, &coordinators, COMMIT_PAUSE_MS_MAX).and_then(|()| {
             let before: Offsets = cluster.offsets(&logs, LATEST)?;
             coordinators.iter().try_for_each(|broker| await_markers(cluster, *broker))?;
             // With the ends first, a group could be past records that the backup lacks.
-            let groups = cluster.groups(Pending::Ignore)?;
+            let groups = cluster.groups_beside(Pending::Ignore, shares.as_ref())?;
             pause(cluster, &coordinators, COMMIT_PAUSE_MS_MAX)?;
             let mut ends = cluster.offsets(&partitions, LATEST)?;
             // The schemas come last, so that the backup has the schema of each record.
@@ -92,7 +95,9 @@ impl Cut {
 
     /// Fails if a former leader may have answered for the cut.
     pub(super) fn check_leaders(&self, cluster: &mut Cluster, topics: &[Topic]) -> Result<()> {
-        if leaders(cluster, topics)? == self.leaders { Ok(()) } else { Err("a partition got a new leader".into()) }
+        let mut leaders = leaders(cluster, topics)?;
+        leaders.retain(|at, _| !cluster.away.contains(at));
+        if leaders == self.leaders { Ok(()) } else { Err("a partition got a new leader".into()) }
     }
 }
 
@@ -111,13 +116,24 @@ fn pause(cluster: &mut Cluster, brokers: &BTreeSet<i32>, ms: u64) -> Result<()> 
     answers.into_iter().try_for_each(|answer| answer.map(drop))
 }
 
+/// Whether a transaction has a partition without a leader. It can't get all its markers, and spans that gap anyway.
+fn is_stuck(cluster: &mut Cluster, id: &str) -> bool {
+    !cluster.away.is_empty()
+        && cluster.client.transaction(id).is_ok_and(|(_, described)| {
+            let is_away = |topic, number: &i32| cluster.away.contains(&TopicPartition::new(topic, *number));
+            described.topics.iter().any(|it| it.partitions.iter().any(|number| is_away(&it.topic, number)))
+        })
+}
+
 fn await_markers(cluster: &mut Cluster, broker: i32) -> Result<()> {
     let request = ListTransactionsRequest { state_filters: vec![State::PrepareCommit.name().into()], ..Default::default() };
     let began = Instant::now();
     loop {
         let answer = cluster.client.ask(Target::Broker(broker), &request)?;
         ottla_client::Failure::check(answer.error_code, None, || format!("the transactions of broker {broker}"))?;
-        let Some(waiting) = answer.transaction_states.first() else { return Ok(()) };
+        let Some(waiting) = answer.transaction_states.iter().find(|it| !is_stuck(cluster, &it.transactional_id)) else {
+            return Ok(());
+        };
         if began.elapsed() > Duration::from_millis(COMMIT_PAUSE_MS_MAX / 2) {
             return Err(passing(format_args!("a partition of the transaction {}", waiting.transactional_id)));
         }

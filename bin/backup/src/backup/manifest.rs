@@ -8,7 +8,7 @@
 //! The test at the end has an example. The objects of a partition are in the order of their offsets. The first one may begin before
 //! the partition's start.
 //!
-//! A manifest has version 1, unless a partition has gaps. Earlier releases would restore it as if it were whole, but refuse version 2.
+//! A manifest has version 1, unless it has gaps. Earlier releases would restore it as if it were whole, but refuse version 2.
 
 use crate::access::{AclRow, Quota, ResourceSettings, Users};
 use crate::error::Result;
@@ -36,6 +36,12 @@ pub(super) struct Manifest {
     /// Whether it lacks topics of the cluster.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_partial: bool,
+    /// The options that have chosen the topics of a partial backup. Earlier releases did not store them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub selection: Option<String>,
+    /// A sentence for each gap that belongs to no partition of the backup.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub lacks: Vec<String>,
     /// Whether it is the draft of a run that trusts no earlier object.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_full: bool,
@@ -64,6 +70,9 @@ pub(super) struct SavedLog {
     /// The offsets that the cluster could not read, ascending. No object spans one of them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub gaps: Vec<Range<i64>>,
+    /// Whether the partition had no leader, so that it may have had records after `end`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_cut_off: bool,
 }
 
 /// First offset, end offset, length and checksum.
@@ -95,8 +104,19 @@ impl Manifest {
     /// A sentence for each gap.
     pub(super) fn gaps(&self) -> Vec<String> {
         let logs = self.topics.iter().flat_map(|saved| saved.topic.partitions().zip(&saved.logs));
-        let gaps = logs.flat_map(|(at, log)| log.gaps.iter().map(move |gap| gap_text(&at, gap)));
-        gaps.map(|gap| format!("{gap}: the cluster could not read them for the backup")).collect()
+        let mut gaps = self.lacks.clone();
+        for (at, log) in logs {
+            gaps.extend(
+                log.gaps.iter().map(|gap| format!("{}: the cluster could not read them for the backup", gap_text(&at, gap))),
+            );
+            gaps.extend(log.is_cut_off.then(|| format!("offsets from {} on of {at}: it had no leader for the backup", log.end)));
+        }
+        gaps
+    }
+
+    /// The choice of topics: empty for all, and `None` if it is unknown.
+    pub(super) fn series(&self) -> Option<&str> {
+        if self.is_partial { self.selection.as_deref() } else { Some("") }
     }
 
     /// All objects with their folders.

@@ -1,17 +1,20 @@
 //! `ottla backup`: its commands, and the three that need no cluster.
 
+mod away;
 mod copy;
 mod create;
 mod cut;
+mod deletion;
 mod import;
+mod job;
+mod keep;
 mod lock;
 mod manifest;
 mod owner;
 pub(crate) mod repository;
 mod restore;
 
-use self::manifest::Manifest;
-use self::repository::{PATIENCE, Repository, Source};
+use self::repository::{PATIENCE, Source};
 use crate::error::{Result, exit_code};
 use crate::parallel::Threads;
 use crate::progress::{Progress, size, warn};
@@ -19,7 +22,6 @@ use clap::{Args, Subcommand};
 use ottla_store::StoreError;
 use ottla_tools::cli::output::{Report, Section};
 use ottla_tools::cli::{Print, print};
-use std::collections::BTreeSet;
 use std::process::ExitCode;
 
 /// The end of the command's help.
@@ -163,28 +165,10 @@ impl Delete {
     fn run(self) -> Result<()> {
         let repository = self.source.open(PATIENCE)?;
         let id = repository.choose(Some(&self.backup))?;
-        let repository = repository.locked("`ottla backup delete`")?;
-        let unused = unused_objects(&repository, &id)?;
-        repository.delete(&id, &unused)?;
-        eprintln!("Deleted backup {id} and {} objects.", unused.len());
-        Ok(())
+        repository.locked("`ottla backup delete`")?.delete(&[id])
     }
 }
 
 fn print_gaps(gaps: &[String]) {
     gaps.iter().for_each(|gap| eprintln!("error: {}", ottla_client::printable(gap)));
-}
-
-/// The objects that no backup but this one needs. Unless a backup may be running, they include those that interrupted runs have left.
-fn unused_objects(repository: &Repository, id: &str) -> Result<Vec<String>> {
-    let names = |manifest: Manifest| manifest.objects().map(|(folder, object)| object.name(&folder)).collect::<BTreeSet<_>>();
-    // A run writes its draft before its objects, and its manifest before it deletes the draft. So this order misses no run.
-    let mut unused: BTreeSet<String> = repository.objects()?.names().collect();
-    if let Some(draft) = repository.draft()? {
-        unused = &repository.read(id).map(names).unwrap_or_default() - &names(draft);
-    }
-    for other in repository.ids()?.iter().filter(|other| *other != id) {
-        unused = &unused - &names(repository.read(other)?);
-    }
-    Ok(unused.into_iter().collect())
 }

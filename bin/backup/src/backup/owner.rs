@@ -28,7 +28,7 @@ pub(super) struct Owner {
 }
 
 impl Owner {
-    fn of(manifest: &Manifest) -> Owner {
+    pub(super) fn of(manifest: &Manifest) -> Owner {
         let topic_ids = manifest.topics.iter().map(|saved| saved.topic.id.clone()).collect();
         Owner { cluster: manifest.cluster.clone(), birth: manifest.birth.clone(), topic_ids, is_partial: manifest.is_partial }
     }

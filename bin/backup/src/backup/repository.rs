@@ -4,6 +4,7 @@
 //! backups/manifests/<id>                                    a finished backup; the id is its time in UTC
 //! backups/draft                                             the manifest of a backup that runs or was interrupted
 //! backups/locks/                                            see `lock`
+//! backups/deletions/                                        see `deletion`
 //! backups/topics/<name>/<topic id>/<partition>/<object>     segment objects (see `ottla_store`), which backups share
 //! ```
 //!
@@ -18,6 +19,7 @@ use crate::progress::warn;
 use clap::Args;
 use ottla_store::{BACKUPS, KEYS, Listed, Place, SegmentObject, Store, StoreError, StoreSettings};
 use ottla_system::configuration::read_properties;
+use std::collections::BTreeSet;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -26,8 +28,6 @@ use std::time::Duration;
 const PREDECESSORS: usize = 8;
 /// The commands without `--patience-ms` retry a request to a bucket for this time.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
-/// A deletion checks its lock after so many objects.
-const DELETIONS_PER_CHECK: usize = 1_000;
 
 /// The options that name a place with backups.
 #[derive(Debug, Args)]
@@ -66,7 +66,8 @@ impl StoreConfig {
             return Err(format!("line {} of the --store-config file must set one of {}", line.number, KEYS.join(", ")).into());
         }
         let setting = |name: &str| lines.iter().rfind(|line| line.name == name).map(|line| line.value.clone());
-        Ok(StoreSettings::read(Place::parse(place)?, "", &setting, &|name| std::env::var(name).ok())?)
+        let settings = StoreSettings::read(Place::parse(place)?, "", &setting, &|name| std::env::var(name).ok())?;
+        Ok(settings.with_origin(self.store_config.clone()))
     }
 }
 
@@ -85,12 +86,17 @@ impl Listing {
         self.0.binary_search(&Listed { name: object.name(folder), length: object.length }).is_ok()
     }
 
+    pub(super) fn without(mut self, names: &BTreeSet<String>) -> Listing {
+        self.0.retain(|listed| !names.contains(&listed.name));
+        self
+    }
+
     pub(super) fn names(self) -> impl Iterator<Item = String> {
         self.0.into_iter().map(|listed| listed.name)
     }
 }
 
-fn manifest_name(id: &str) -> String {
+pub(super) fn manifest_name(id: &str) -> String {
     format!("{BACKUPS}/manifests/{id}")
 }
 
@@ -116,7 +122,7 @@ impl Repository {
         Ok(())
     }
 
-    fn check_lock(&self) -> Result<()> {
+    pub(super) fn check_lock(&self) -> Result<()> {
         self.lock.as_ref().ok_or("the command has not locked the place")?.check()
     }
 
@@ -188,18 +194,6 @@ impl Repository {
             return Err(error);
         }
         Ok(self.store.delete(&[draft_name()])?)
-    }
-
-    /// Deletes a backup with these objects.
-    pub(super) fn delete(&self, id: &str, objects: &[String]) -> Result<()> {
-        self.check_lock()?;
-        // With the objects first, a killed command would leave a backup that looks whole.
-        for names in [&[manifest_name(id)][..]].into_iter().chain(objects.chunks(DELETIONS_PER_CHECK)) {
-            self.store.delete(names)?;
-            self.check_lock()
-                .map_err(|error| format!("{error}; a backup that began meanwhile may lack objects, so verify it"))?;
-        }
-        Ok(())
     }
 
     pub(super) fn objects(&self) -> Result<Listing> {

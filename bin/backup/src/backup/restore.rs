@@ -17,6 +17,7 @@ use crate::topics::{Selection, Topic};
 use ottla_client::Resource;
 use ottla_tools::cli::{Reach, key_and_value};
 use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 const WAYS_AROUND_DAMAGE: &str = "take another backup with --backup, or restore all other records with --skip-damage";
 
@@ -36,7 +37,7 @@ pub struct Restore {
     #[arg(long = "config", value_name = "KEY=VALUE", value_parser = key_and_value)]
     settings: Vec<(String, String)>,
     /// Leave out the records that the backup lacks or that are damaged, and restore all others. The command names each gap, opens
-    /// the topics, and then exits with code 1.
+    /// the topics, and then exits with code 1. A topic with a partition that the cluster does not take stays closed.
     #[arg(long)]
     skip_damage: bool,
     #[command(flatten)]
@@ -55,19 +56,21 @@ impl Restore {
         let (id, cluster) = (repository.choose(self.backup.as_deref())?, &mut Cluster::target(&self.reach));
         cluster.require_super_user()?;
         let id = if self.backup.is_some() { id } else { self.default_backup(&repository, cluster, id)? };
-        let manifest = self.select(repository.read(&id)?)?;
+        let mut manifest = self.select(repository.read(&id)?)?;
         self.allow(&manifest.gaps())?;
         if !self.skip_damage {
             repository.require_objects(&manifest).map_err(|error| format!("{error}; {WAYS_AROUND_DAMAGE}"))?;
         }
-        let topics: Vec<Topic> = manifest.topics.iter().map(|saved| self.copy_of(&saved.topic)).collect::<Result<_>>()?;
+        let mut topics: Vec<Topic> = manifest.topics.iter().map(|saved| self.copy_of(&saved.topic)).collect::<Result<_>>()?;
         cluster.require_level(&topics, || Ok(manifest.settings.clone()), !manifest.acls.is_empty())?;
         topics.iter().for_each(|topic| warn_of_retention(topic, manifest.time_ms));
         self.prepare(cluster, &id, &manifest, &topics)?;
         eprintln!("Restoring {} from backup {id}.", size(manifest.bytes()));
-        let gaps = self
+        let (gaps, closed) = self
             .import(&repository, &manifest, &topics)
             .map_err(|error| format!("{error}. The topics refuse producers until a restore finishes"))?;
+        topics.retain(|topic| !closed.contains(&topic.name));
+        keep_topics(&mut manifest.groups, |topic| !closed.contains(topic));
         // Earlier, the topic of an unfinished restore could not be deleted.
         cluster.add_letters(&manifest.settings, !manifest.acls.is_empty())?;
         self.active.check("in this cluster", &cluster.set_offsets(&manifest.groups)?)?;
@@ -77,6 +80,10 @@ impl Restore {
         cluster.open(&topics.iter().map(|topic| topic.name.as_str()).collect::<Vec<_>>())?;
         eprintln!("Restored {} topics, {} groups and {} users.", topics.len(), manifest.groups.len(), manifest.users.len());
         super::print_gaps(&gaps);
+        if !closed.is_empty() {
+            let remedy = format!("to finish them, run the command again with --backup {id} and --topic");
+            return Err(format!("these topics still refuse producers: {}; {remedy}", some_of(&closed)).into());
+        }
         if gaps.is_empty() { Ok(()) } else { Err(format!("the topics are open, but have {} gap(s)", gaps.len()).into()) }
     }
 
@@ -108,7 +115,7 @@ impl Restore {
             }
             return Ok(manifest);
         }
-        let Manifest { time_ms, topics, mut groups, settings, .. } = manifest;
+        let Manifest { time_ms, topics, mut groups, settings, lacks, .. } = manifest;
         let configured = settings.iter().filter(|it| it.kind == Resource::GROUP && groups.contains_key(&it.name));
         let configured = some_of(configured.map(|it| it.name.clone()));
         if !configured.is_empty() {
@@ -122,7 +129,7 @@ impl Restore {
                 group.offsets = std::mem::take(&mut group.offsets).into_values().map(|offsets| (name.clone(), offsets)).collect();
             }
         }
-        Ok(Manifest { time_ms, topics, groups, ..Manifest::default() })
+        Ok(Manifest { time_ms, topics, groups, lacks, ..Manifest::default() })
     }
 
     fn copy_of(&self, original: &Topic) -> Result<Topic> {
@@ -161,8 +168,8 @@ impl Restore {
         self.threads.map(topics, || Cluster::target(&self.reach), prepare).map(drop)
     }
 
-    /// Returns a sentence for each gap.
-    fn import(&self, repository: &Repository, manifest: &Manifest, topics: &[Topic]) -> Result<Vec<String>> {
+    /// Returns a sentence for each gap, and the topics with a partition that has failed.
+    fn import(&self, repository: &Repository, manifest: &Manifest, topics: &[Topic]) -> Result<(Vec<String>, BTreeSet<String>)> {
         let (mut imports, progress) = (Vec::new(), Progress::new("restored"));
         progress.expect(manifest.bytes());
         for (saved, topic) in manifest.topics.iter().zip(topics) {
@@ -174,11 +181,44 @@ impl Restore {
                 skips_damage: self.skip_damage,
             }));
         }
-        let target = || Cluster::target(&self.reach);
-        let gaps =
-            [manifest.gaps(), self.threads.map(&imports, target, |cluster, it| it.run(cluster, &progress))?.concat()].concat();
+        let has_waited = AtomicBool::new(false);
+        let import = |cluster: &mut Cluster, it: &Import<'_>| {
+            // The command waits for missing leaders once, and not for each partition.
+            if has_waited.load(Ordering::Relaxed)
+                && let Err(error) = cluster.leader(&it.at)
+            {
+                cluster.forget_leaders();
+                return Ok(Err(error));
+            }
+            let outcome = it.run(cluster, &progress);
+            if let Err(error) = &outcome {
+                has_waited.fetch_or(error.may_pass(), Ordering::Relaxed);
+                // Without the cluster or the place, no other partition can succeed.
+                cluster.require_super_user()?;
+                repository.ids()?;
+            }
+            Ok(outcome)
+        };
+        let (mut gaps, mut closed) = (manifest.gaps(), BTreeSet::new());
+        for (it, outcome) in imports.iter().zip(self.threads.map(&imports, || Cluster::target(&self.reach), import)?) {
+            match outcome {
+                Ok(found) => gaps.extend(found),
+                Err(error) => {
+                    eprintln!("error: {} is not restored: {error}", it.at);
+                    closed.insert(it.at.topic.to_string());
+                }
+            }
+        }
         self.allow(&gaps)?;
-        Ok(gaps)
+        if !closed.is_empty() && !self.skip_damage {
+            let ways = "run the command again, or add --skip-damage to open the other topics";
+            return Err(format!(
+                "the restore of {} is not finished, but all other partitions are copied; {ways}",
+                some_of(&closed)
+            )
+            .into());
+        }
+        Ok((gaps, closed))
     }
 
     /// Fails if there are gaps, unless the user accepts them.

@@ -10,6 +10,7 @@
 
 use super::exposition::{Exposition, Kind, milliseconds, seconds};
 use ottla_core::broker::{BrokerMetrics, DamageMetrics, GroupMetrics, ReplicaMetrics};
+use ottla_core::controller::CONSUMER_OFFSETS;
 use ottla_core::protocol::ApiKey;
 use ottla_net::{ClientMetrics, NodeMetrics, Timing};
 use std::fmt::Display;
@@ -34,6 +35,7 @@ pub fn page(node: &NodeMetrics, flushes: &Timing, lines_dropped: u64, expiries: 
     sessions(&node.broker, &mut page);
     partitions(&node.broker.partitions, &mut page);
     groups(&node.broker.groups, &mut page);
+    backups(&node.broker.groups, &mut page);
     super::group_counts::write(&node.broker, &mut page);
     super::shares::write(&node.broker.shares, &mut page);
     summary(
@@ -261,12 +263,27 @@ fn groups(groups: &[GroupMetrics], page: &mut Exposition) {
     ];
     for (name, help, pick) in families {
         page.family(name, Kind::Gauge, help);
-        for group in groups {
+        for group in groups.iter().filter(|group| backup_job(group).is_none()) {
             let partition = group.partition.to_string();
             let labels = [("consumergroup", &*group.group), ("topic", &group.topic), ("partition", &partition)];
             if let Some(value) = pick(group) {
                 page.sample(name, &labels, value);
             }
+        }
+    }
+}
+
+/// The name of the job, if this offset is the time that `ottla backup create --job` has stored.
+fn backup_job(group: &GroupMetrics) -> Option<&str> {
+    group.group.strip_prefix("ottla-backup-").filter(|_| group.topic == CONSUMER_OFFSETS)
+}
+
+fn backups(groups: &[GroupMetrics], page: &mut Exposition) {
+    let name = "ottla_backup_timestamp_seconds";
+    page.family(name, Kind::Gauge, "Time of a job's last backup without gaps, or 0 if it has none; from one broker.");
+    for group in groups {
+        if let Some(job) = backup_job(group) {
+            page.sample(name, &[("backup", job)], group.committed.0);
         }
     }
 }

@@ -1,0 +1,78 @@
+//! Deletes backups, so that a request that arrives after the lock has expired harms no later backup.
+//!
+//! ```text
+//! backups/deletions/<milliseconds since 1970>-<random name>     a note: the names of objects, one in each line
+//! ```
+//!
+//! A command writes a note, checks its lock, deletes these objects, and then deletes the note. So the next owner of the lock finds a note
+//! for each request that may still be on its way. The objects of such notes are *doomed*, and no new backup uses their names.
+
+use super::manifest::Manifest;
+use super::repository::{Repository, manifest_name};
+use crate::error::Result;
+use crate::limits::MANIFEST_BYTES_MAX;
+use ottla_store::{BACKUPS, StoreError};
+use ottla_system::datetime::now_ms;
+use ottla_system::entropy::random_hex;
+use std::collections::BTreeSet;
+
+const OBJECTS_PER_NOTE: usize = 1_000;
+/// An interrupted deletion leaves one note. Another deletion removes it after 30 days.
+const NOTE_MS: i64 = 30 * 86_400_000;
+
+impl Repository {
+    /// Deletes backups, and the objects that no other one needs. Needs the lock.
+    pub(super) fn delete(&self, ids: &[String]) -> Result<()> {
+        let unused = self.unused_objects(ids)?;
+        // With the objects first, a killed command would leave a backup that looks whole.
+        for id in ids {
+            self.check_lock()?;
+            self.store.delete(&[manifest_name(id)])?;
+        }
+        for names in unused.chunks(OBJECTS_PER_NOTE) {
+            let note = format!("{BACKUPS}/deletions/{}-{}", now_ms(), random_hex::<8>()?);
+            self.store.put(&note, vec![names.join("\n").into()])?;
+            self.check_lock()?;
+            self.store.delete(names)?;
+            self.store.delete(&[note])?;
+        }
+        let old = self.notes()?.into_iter().filter(|(_, time_ms)| now_ms().saturating_sub(*time_ms) > NOTE_MS);
+        self.store.delete(&old.map(|(name, _)| name).collect::<Vec<_>>())?;
+        eprintln!("Deleted backup {} and {} objects.", ids.join(", "), unused.len());
+        Ok(())
+    }
+
+    /// The objects that only these backups need. Unless a backup may be running, they include those that interrupted runs have left.
+    fn unused_objects(&self, ids: &[String]) -> Result<Vec<String>> {
+        let names = |manifest: Manifest| manifest.objects().map(|(folder, object)| object.name(&folder)).collect::<BTreeSet<_>>();
+        // A run writes its draft before its objects, and its manifest before it deletes the draft. So this order misses no run.
+        let mut unused: BTreeSet<String> = self.objects()?.names().collect();
+        if let Some(draft) = self.draft()? {
+            unused = &ids.iter().flat_map(|id| self.read(id).map(names).unwrap_or_default()).collect() - &names(draft);
+        }
+        for other in self.ids()?.iter().filter(|other| !ids.contains(other)) {
+            unused = &unused - &names(self.read(other)?);
+        }
+        Ok(unused.into_iter().collect())
+    }
+
+    /// The names and times of all notes.
+    fn notes(&self) -> Result<Vec<(String, i64)>> {
+        let time = |name: &str| name.rsplit('/').next()?.split_once('-')?.0.parse().ok();
+        let listed = self.store.list(&format!("{BACKUPS}/deletions"))?;
+        Ok(listed.into_iter().filter_map(|it| time(&it.name).map(|time_ms| (it.name, time_ms))).collect())
+    }
+
+    /// The names of the doomed objects. Needs the lock, and must precede the listing of the objects: a note that is gone by now
+    /// has had its effect.
+    pub(super) fn doomed(&self) -> Result<BTreeSet<String>> {
+        let mut doomed = BTreeSet::new();
+        for (name, _) in self.notes()? {
+            match self.store.get(&name, MANIFEST_BYTES_MAX) {
+                Err(StoreError::Missing(_)) => {}
+                note => doomed.extend(String::from_utf8_lossy(&note?).lines().map(str::to_owned)),
+            }
+        }
+        Ok(doomed)
+    }
+}
