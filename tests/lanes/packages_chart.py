@@ -4,6 +4,7 @@ A producer outside of the cluster writes all the time, and no write may fail. `k
 """
 import os
 import re
+import shlex
 import subprocess
 import threading
 
@@ -28,6 +29,7 @@ def run(folder, files):
     check_certificate_names()
     client = install(cluster, folder)
     check_ipv6(cluster)
+    check_backup(cluster)
     producer = Producer(client)
     scale(cluster)
     helm("upgrade", "--reuse-values", r"--set=settings.log\.retention\.ms=604800001")
@@ -59,6 +61,8 @@ def check_files():
         ("registry.expose=true", "opens the registry"),
         ("registry.expose=true,users.enabled=true,tls.secret=x", "registry.expose would send passwords without TLS"),
         ("sql.enabled=true", "opens the SQL server"),
+        ("backup.enabled=true,backup.place=/backups", "needs backup.place=s3://"),
+        (r"backup.enabled=true,backup.place=s3://b,backup.settings.s3\.secret\.access\.key=x", "Put the keys into the Secret"),
         ("controllers=2", "must be 1, 3 or 5"),
         ("settings.listeners=x", "sets listeners itself"),
     ]:
@@ -68,6 +72,7 @@ def check_files():
         hosts = dict(re.findall(r'KAFKA_OTTLA_(CONSOLE|REGISTRY)_LISTENER\s+value: "(.*):', text))
         expect(hosts == {exposed.upper(): "0.0.0.0", other.upper(): "127.0.0.1"}, f"with {exposed}.expose, the brokers listen on {hosts}")
         expect(f"name: {exposed}, port" in text and f"name: {other}, port" not in text, f"with {exposed}.expose, the service has other ports")
+    expect("CronJob" not in helm("template", IMAGE), "the chart makes backups by default")
     # The API server does not know the kinds of the Prometheus Operator.
     text = helm("template", IMAGE, "--set=monitoring.serviceMonitor=true", f"--set-file=monitoring.rules={DEPLOY}/monitoring/alerts.yml")
     expect("kind: ServiceMonitor" in text and '"alert":' in text, "the chart has no ServiceMonitor or no alerts")
@@ -101,6 +106,18 @@ def check_ipv6(cluster: Kubernetes) -> None:
     pod.run("set -e; wget -q -O - 'http://[::1]:9404/health/ready'; for port in 9092 9093 9094 8080 8081; do : > /dev/tcp/::1/$port; done")
 
 
+def check_backup(cluster: Kubernetes) -> None:
+    """No controller of CronJobs runs, and there is no bucket. So a broker's pod runs the job's command, with a folder."""
+    spec = cluster.api("GET", f"/apis/batch/v1/namespaces/{NAMESPACE}/cronjobs/ottla-backup")["spec"]
+    [container] = spec["jobTemplate"]["spec"]["template"]["spec"]["containers"]
+    expect(spec["concurrencyPolicy"] == "Forbid" and container["envFrom"] == [{"secretRef": {"name": "keys"}}], f"the job is {spec}")
+    [settings] = [one["value"] for one in container["env"] if one["name"] == "OTTLA_STORE_SETTINGS"]
+    command = shlex.join(container["command"]).replace("s3://b/p", "/tmp/backups")
+    said = inside(cluster, f"OTTLA_STORE_SETTINGS={shlex.quote(settings)} {command} && cat /tmp/store.properties && ottla backup verify --from /tmp/backups")
+    expect("s3.bulk.delete=false\ns3.region=r\n" in said and "is whole" in said, f"the job says:\n{said}")
+    say("chart: the command of the backup's job logs in as admin, and makes a whole backup")
+
+
 def check_sql(cluster: Kubernetes) -> None:
     cluster.wait_rollout("ottla-sql")
     pod = cluster.pod("ottla-sql-0").container
@@ -126,7 +143,8 @@ def install(cluster, folder):
     keys = {"tls-combined.pem": read(f"{folder}/keys/broker-1/broker.pem"), "ca.crt": read(f"{folder}/keys/ca.pem")}
     cluster.api("POST", f"{CORE}/secrets", {"metadata": {"name": "ottla-tls"}, "stringData": keys})
     helm("install", IMAGE, "--set=tls.secret=ottla-tls,users.enabled=true,external.enabled=true,external.type=NodePort,minReadySeconds=0",
-         "--set=sql.enabled=true,sql.replicas=2")
+         "--set=sql.enabled=true,sql.replicas=2",
+         r"--set=backup.enabled=true,backup.place=s3://b/p,backup.secret=keys,backup.settings.s3\.region=r,backup.settings.s3\.bulk\.delete=false")
     cluster.wait_rollout("plain-ottla")
     cluster.pod("plain-ottla-0").container.run("ottla topic create orders")
     cluster.wait_rollout("ottla")

@@ -22,6 +22,7 @@ EXPOSURE_MAX = 2.0
 PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
 UNIT = "/lib/systemd/system/ottla.service"
 SQL_UNIT = "/lib/systemd/system/ottla-sql.service"
+BACKUP_UNIT = "/lib/systemd/system/ottla-backup.service"
 SETTINGS = "/etc/ottla/server.properties"
 
 
@@ -45,7 +46,9 @@ def run(folder, _image):
     expect(system("stat -c '%U:%G %a' /etc/ottla /var/lib/ottla").split() == "root:ottla 750 ottla:ottla 750".split(), "others can read settings or data")
     system(f"ottla config check {SETTINGS}; /usr/lib/ottla/bin/kafka-topics.sh --version; bash -n /usr/share/bash-completion/completions/ottla")
     expect("ottla cluster drain" in system("MANWIDTH=200 man -l /usr/share/man/man1/ottla.1.gz"), "the manual page lacks commands")
-    for unit in (SQL_UNIT, UNIT):
+    warnings = system(f"systemd-analyze verify --man=no {BACKUP_UNIT.replace('.service', '.timer')} 2>&1")
+    expect("ottla" not in warnings, warnings)
+    for unit in (BACKUP_UNIT, SQL_UNIT, UNIT):
         warnings = system(f"systemd-analyze verify --man=no {unit} 2>&1")
         expect("ottla" not in warnings, warnings)
         exposure = float(re.search(r"exposure level.*: (\d+\.\d)", system(f"systemd-analyze security --offline=true {unit}"))[1])
@@ -94,6 +97,19 @@ def serve_sql(root: str, system: Callable[[str], str]) -> None:
     check_trace(root, SQL_UNIT)
 
 
+def back_up(root: str, system: Callable[[str], str]) -> None:
+    """Runs the unit's command with the installed variables. The shell expands them as systemd does."""
+    unit = dict(unit_lines(root + BACKUP_UNIT))
+    place = unit["ReadWritePaths"].lstrip("-")
+    user = f"setpriv --reuid={unit['User']} --regid={unit['Group']} --clear-groups"
+    traced = f"{user} strace -f -q -A -o /tmp/ottla-backup.trace {unit['ExecStart']}"
+    said = system(f". {unit['EnvironmentFile']}; ! {user} {unit['ExecStart']} 2>&1")
+    expect("place" in said, f"without a place, the service says: {said}")
+    system(f"install -d -o {unit['User']} {place}; . {unit['EnvironmentFile']}; PLACE={place}; {traced}")
+    expect("is whole" in system(f"ottla backup verify --from {place}"), "the service makes no backup")
+    check_trace(root, BACKUP_UNIT, place, "fsync")
+
+
 def serve(root, system):
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
         systemd.bind("\0systemd")
@@ -113,6 +129,7 @@ def serve(root, system):
             expect(all(at.startswith("127.0.0.1:") for at in listening()), f"the broker listens on {listening()}")
             system("ottla topic create t --config cleanup.policy=compact --config segment.ms=1; echo k:v | ottla produce t --key-separator :;"
                    " ottla consume t --from-beginning --max-messages 1; ottla topic create gone; ottla topic delete gone")
+            back_up(root, system)
             serve_sql(root, system)
 
         def with_tls():
@@ -127,20 +144,21 @@ def serve(root, system):
     check_trace(root, UNIT)
 
 
-def check_trace(root: str, unit_path: str) -> None:
+def check_trace(root: str, unit_path: str, folder: str = "", flush: str = "fdatasync") -> None:
     lines = unit_lines(root + unit_path)
     unit = dict(lines)
-    service = unit["StateDirectory"]
+    service = os.path.basename(unit_path).removesuffix(".service")
+    folder = folder or f"/var/lib/{unit['StateDirectory']}"
     trace, allowed = read(f"{root}/tmp/{service}.trace"), set()
     for name, value in lines:
         if name == "SystemCallFilter":
             allowed = allowed - system_calls(value[1:]) if value.startswith("~") else allowed | system_calls(value)
     used = set(re.findall(r"^\d+ +(\w+)\(", trace, re.M))
-    expect("fdatasync" in used and used <= allowed, f"the unit forbids {sorted(used - allowed)}")
+    expect(flush in used and used <= allowed, f"the unit forbids {sorted(used - allowed)}")
     families = set(re.findall(r" socket\((\w+)", trace))
     expect(families <= set(unit["RestrictAddressFamilies"].split()), f"{service} uses {families}")
     written = set(re.findall(r'"(/[^"]*)", O_(?:WRONLY|RDWR)', trace))
-    expect(all(path.startswith(f"/var/lib/{service}/") for path in written), f"{service} writes {written}")
+    expect(all(path.startswith(f"{folder}/") for path in written), f"{service} writes {written}")
     expect("PROT_WRITE|PROT_EXEC" not in trace, "the unit forbids memory that is writable and executable")
 
 

@@ -83,6 +83,29 @@ sql:
       cpu: 250m
       memory: 512Mi
 
+backup:
+  # Creates a CronJob that backs the cluster up.
+  enabled: false
+  # s3://BUCKET/PREFIX
+  place: ""
+  schedule: "0 2 * * *"
+  # A backup stays if it is one of the last 7 without gaps, or younger than 30 days. With "", all stay.
+  keep: 7,30d
+  # An existing Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+  secret: ""
+  # An existing service account with a role for the bucket, instead of keys. Needs s3.instance.role: true in `settings`.
+  serviceAccountName: ""
+  # The settings of the bucket, such as s3.region and s3.endpoint.
+  settings: {}
+  # Further options of `ottla backup create`.
+  options: []
+  # Kubernetes ends a run after so many seconds. The next one continues its work.
+  seconds: 82800
+  resources:
+    requests:
+      cpu: 250m
+      memory: 256Mi
+
 monitoring:
   # Creates a ServiceMonitor for the Prometheus Operator.
   serviceMonitor: false
