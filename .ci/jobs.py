@@ -16,7 +16,7 @@ LOGS = Path(os.environ["CI_TARGET"], "ci")
 KEEPER = [sys.executable, str(HERE / "keeper.py")]
 INSTALLS = "installs"
 # The lanes in Python, the tests of Rust, and its compiler.
-FAILURE = re.compile(r"FAILED: |failures:$|error(\[E\d+\])?: (?!test failed|could not compile|\d+ targets? failed)")
+FAILURE = re.compile(r"FAILED: |---- .* stdout ----$|error(\[E\d+\])?: (?!test failed|could not compile|\d+ targets? failed)")
 CAUSE_CHARACTERS_MAX = 900
 
 
@@ -61,7 +61,7 @@ class Job:
     def start(self, steps_done: list[str]) -> None:
         self.result_file.unlink(missing_ok=True)
         flags = ["--idle"] * self.is_idle + ["--own-network"] * self.has_own_network
-        command = [*KEEPER, *flags, "--", "bash", str(HERE / "run-one"), self.kind, self.name, *self.words]
+        command = [*KEEPER, *flags, f"--caller={os.getpid()}", "--", "bash", str(HERE / "run-one"), self.kind, self.name, *self.words]
         environment = {**os.environ, "CI_STEPS_DONE": " ".join(steps_done)}
         self.log.write_bytes(b"")
         files = [(os.POSIX_SPAWN_OPEN, 0, os.devnull, os.O_RDONLY, 0), (os.POSIX_SPAWN_OPEN, 1, str(self.log), os.O_WRONLY | os.O_APPEND, 0),

@@ -1,6 +1,6 @@
 """Runs one command, and ends every process that the command has started.
 
-    keeper.py [--idle] [--own-network] -- COMMAND...
+    keeper.py [--idle] [--own-network] [--caller PID] -- COMMAND...
 
 The processes end when the command does, on SIGTERM, and on Linux also when the caller dies. The keeper waits for all of them, so
 its own CPU time includes theirs. Knows nothing of lanes.
@@ -85,12 +85,15 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--idle", action="store_true", help="with the lowest priority")
     parser.add_argument("--own-network", action="store_true", help="in a network namespace that has only loopback")
+    parser.add_argument("--caller", type=int, help="start nothing if this process is no longer the parent")
     parser.add_argument("command", nargs="+")
     options = parser.parse_args()
     libc = ctypes.CDLL(None)
     if sys.platform == "linux":
         libc.prctl(PR_SET_PDEATHSIG, signal.SIGTERM)
         libc.prctl(PR_SET_CHILD_SUBREAPER, 1)
+    if options.caller not in (None, os.getppid()):
+        return 1
     if options.own_network:
         enter_own_network(libc)
     if options.idle:
