@@ -94,7 +94,9 @@ fn start_offsets(
     }
     if job.plan.has_state() && (lacks_start || (!has_positions && !of_group.is_empty())) {
         let topic = &job.changelog.topic;
-        return Err(Interruption::Fatal(format!("topic {topic} has lost the state of the query; create the query again")));
+        return Err(Interruption::Fatal(format!(
+            "topic {topic} has lost the state of the query; drop the query and create it again"
+        )));
     }
     Ok(offsets)
 }
@@ -103,12 +105,14 @@ fn start_offsets(
 fn check_new_input(job: &Job, at: &TopicPartition, of_group: &Positions) -> Result<(), Interruption> {
     let why = format!("topic {} has another id than the one that the query has read, so its records could count twice", at.topic);
     if job.plan.has_state() {
-        return Err(Interruption::Fatal(format!("{why}; create the query again")));
+        return Err(Interruption::Fatal(format!("{why}; drop the query and create it again")));
     }
     // The offsets of groups go with a deleted topic, but come along with a restore or an adoption.
     if of_group.get(at).is_some_and(|committed| committed.offset > 0) {
         let group = &job.settings.name;
-        return Err(Interruption::Fatal(format!("{why}; create the query again, or delete group {group} to read them all")));
+        return Err(Interruption::Fatal(format!(
+            "{why}; drop the query and create it again, or delete group {group} to read them all"
+        )));
     }
     Ok(())
 }

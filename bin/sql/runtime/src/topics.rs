@@ -66,7 +66,7 @@ impl Topics {
             if plan.has_state() && count.unsigned_abs() != input.partitions {
                 return Err(Interruption::Fatal(format!(
                     "topic {topic} has {count} partitions, but the query keeps its state for {}, so keys would miss their \
-                     state; create the query again",
+                     state; drop the query and create it again",
                     input.partitions
                 )));
             }

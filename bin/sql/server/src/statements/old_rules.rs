@@ -3,7 +3,7 @@
 use crate::queries::Deployed;
 use serde_json::{Value, json};
 
-/// Says so, and how the query gets today's rules. `None` if it has them, or if Flink computes its rows.
+/// The warning, with the way to today's rules. `None` if the query has them, or if Flink computes its rows.
 pub fn warning(deployed: &Deployed) -> Option<String> {
     let (id, plan) = (&deployed.query.id, &deployed.query.plan);
     if !plan.has_old_rules() || deployed.is_on_flink() {
@@ -18,7 +18,7 @@ pub fn warning(deployed: &Deployed) -> Option<String> {
     };
     Some(format!(
         "The query {id} has the rules of release 0.2 for dates, zones, JSON and windows. \
-         For the corrected ones, run `ottla cluster finalize` if nobody has. Then {remedy}."
+         For the corrected ones, the cluster needs `ottla cluster finalize`. Then {remedy}."
     ))
 }
 
