@@ -57,7 +57,11 @@ impl Keep {
         }
         let (listing, owner, mut series, mut others) = (repository.objects()?, Owner::of(newest), Vec::new(), 0);
         for id in repository.ids()?.into_iter().rev() {
-            let it = repository.read(&id).map_err(|error| format!("{error}; `ottla backup delete --backup {id}` removes it"))?;
+            let Some(it) = repository.read_if_sound(&id)? else {
+                return Err(
+                    format!("backup {id} may need any object; if it is damaged, delete it with `ottla backup delete`").into()
+                );
+            };
             if it.series() != newest.series() || !Owner::of(&it).continues_as(&owner) {
                 others += 1;
                 continue;
