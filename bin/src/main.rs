@@ -68,6 +68,9 @@ enum Command {
     /// The command follows Kafka until you run `ottla adopt finish`. It never writes to Kafka. You can stop it and start it again at any time.
     #[command(after_help = ottla_backup::ADOPT_EXAMPLES)]
     Adopt(Box<ottla_backup::Adopt>),
+    /// List and verify the objects of tiered storage, and recover a topic from them after its cluster is lost.
+    #[command(subcommand, after_help = ottla_backup::TIERED_EXAMPLES)]
+    Tiered(ottla_backup::TieredCommand),
     /// Open the book in a browser, or print one of its pages. It needs no network.
     Docs(docs::Docs),
     /// Tools.
@@ -114,6 +117,7 @@ fn main() -> ExitCode {
         }
         Command::Backup(backup) => backup.run(),
         Command::Adopt(adopt) => adopt.run(),
+        Command::Tiered(tiered) => tiered.run(),
         Command::Docs(docs) => docs.run(),
         Command::Tool(tool) => tool.run(),
         Command::InstallLinks(links) => links.run(),

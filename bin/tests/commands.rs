@@ -80,6 +80,10 @@ const DONE: &[(&str, &str)] = &[
 const ELSEWHERE: &[&str] = &[
     "backup list",
     "adopt status",
+    "tiered list",
+    "tiered verify",
+    "tiered recover",
+    "tiered orphans",
     "bench null",
     "txn abort",
     "cluster drain",

@@ -41,8 +41,9 @@ const SERVERS: [&str; 5] = ["ottla dev", "ottla sql serve", "ottla serve", "ottl
 /// Examples that start brokers in the background, or stop all brokers of this program: also those of other tests. `kafka_commands_server.rs`
 /// runs these commands with a program of its own. `jepsen/elastic.py` runs those that need a fourth broker, and `log_dirs.rs` the one
 /// that needs a lost disk. `sql/bad_records.rs` runs the one that needs dead letters. `adopt.rs` runs those that need a
-/// second cluster, and `backup.rs` those that need a backup.
-const APART: [&str; 9] = [
+/// second cluster, `backup.rs` those that need a backup, and `tiered.rs` those that need a remote store.
+const APART: [&str; 10] = [
+    "ottla tiered",
     "ottla adopt",
     "ottla backup",
     "ottla sql replay",

@@ -5,6 +5,7 @@
 //! |---|---|
 //! | `backup` | from a cluster into a folder or a bucket, and back |
 //! | `adopt` | from a running Kafka into Ottla |
+//! | `tiered` | `ottla tiered`: from the objects of tiered storage into a new cluster |
 //! | `target`, `import` | creates and opens the topics of an import; writes their batches |
 //! | `topics`, `groups`, `access`, `letters` | reads and writes all that is no record |
 //! | `cluster`, `fetch` | finds leaders, and reads whole batches |
@@ -25,7 +26,9 @@ mod limits;
 mod parallel;
 mod progress;
 mod target;
+mod tiered;
 mod topics;
 
 pub use adopt::{ADOPT_EXAMPLES, Adopt};
 pub use backup::{BACKUP_EXAMPLES, BackupCommand};
+pub use tiered::{TIERED_EXAMPLES, TieredCommand};

@@ -20,6 +20,12 @@ pub(crate) struct Replication {
     replication_factor: Option<i16>,
 }
 
+impl Replication {
+    pub(crate) fn of(replication_factor: Option<i16>) -> Replication {
+        Replication { replication_factor }
+    }
+}
+
 /// The value that a copy gets for a topic setting, or why it gets none.
 pub(crate) fn portable(name: &str, value: &str) -> std::result::Result<String, String> {
     match topic_setting(name) {

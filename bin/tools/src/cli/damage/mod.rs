@@ -1,6 +1,7 @@
 //! `ottla damage`: lists the damage that brokers know of, has them check all files, and gives up lost records.
 
 mod give_up;
+mod remote;
 mod scrub;
 
 use super::output::{Cell, Report, Section};
@@ -34,12 +35,13 @@ pub enum DamageCommand {
     /// List the damaged places that the brokers have found, and have not repaired yet.
     ///
     /// The command exits with code 1 if there is damage, or if a broker is offline.
+    #[command(mut_arg("disks_only", |arg| arg.hide(true)))]
     #[command(after_help = "Examples:\n  ottla damage list\n  ottla damage list --broker 2 --output json")]
     List(Brokers),
     /// Check all files for damage now, as fast as the disks allow, and wait for the repairs.
     ///
     /// The command exits with code 1 if damage remains, or if a broker is offline. It stops waiting after --patience-ms without
-    /// progress. If you interrupt it, the brokers go on.
+    /// progress. If you interrupt it, the brokers go on. After the files, it reads the records that only tiered storage has.
     #[command(after_help = "Examples:\n  ottla damage scrub\n  ottla damage scrub --broker 2")]
     Scrub(Brokers),
     /// Give up the damaged records of a partition that no replica has. You can't undo this.
@@ -56,6 +58,9 @@ pub struct Brokers {
     /// Ask only the broker with this node.id.
     #[arg(long, value_name = "ID")]
     broker: Option<i32>,
+    /// Leave out the records that only tiered storage has. Otherwise the command reads them all, as a consumer does.
+    #[arg(long)]
+    disks_only: bool,
     #[command(flatten)]
     reach: Reach,
     #[command(flatten)]
@@ -67,16 +72,20 @@ impl DamageCommand {
     pub fn run(self) -> Result<ExitCode, Failed> {
         match self {
             DamageCommand::List(brokers) => brokers
-                .show(|client, ids, _| ask_all(client, ids, &DamageOrder::List(None)))
+                .show(false, |client, ids, _| ask_all(client, ids, &DamageOrder::List(None)))
                 .inspect(|_| eprintln!("{ONLY_KNOWN}")),
-            DamageCommand::Scrub(brokers) => brokers.show(scrub::scrub),
+            DamageCommand::Scrub(brokers) => brokers.show(!brokers.disks_only, scrub::scrub),
             DamageCommand::GiveUp(give_up) => give_up.run().map(|()| ExitCode::SUCCESS),
         }
     }
 }
 
 impl Brokers {
-    fn show(self, look: impl FnOnce(&mut Client, &[i32], &mut Report) -> Result<Reports, Failed>) -> Result<ExitCode, Failed> {
+    fn show(
+        &self,
+        reads_remote: bool,
+        look: impl FnOnce(&mut Client, &[i32], &mut Report) -> Result<Reports, Failed>,
+    ) -> Result<ExitCode, Failed> {
         let (mut client, mut report) = (self.reach.client(), Report::default());
         let metadata = client.persist(|client| client.metadata(None))?;
         let replicas = metadata.topics.iter().flat_map(|topic| &topic.partitions).flat_map(|one| &one.replica_nodes);
@@ -84,15 +93,27 @@ impl Brokers {
         let wanted: BTreeSet<i32> = self.broker.map_or_else(all, |id| [id].into());
         let (online, offline): (Vec<i32>, Vec<i32>) = wanted.into_iter().partition(|id| client.address(*id).is_ok());
         let reports = look(&mut client, &online, &mut report)?;
+        let mut is_remote_whole = true;
         if !reports.is_empty() {
             report.add(places(&reports));
+            // The damage of the files is shown even if this part fails.
+            let remote = if reads_remote { remote::scrub(&mut client, self.broker) } else { Ok(None) };
+            let remote = remote.map(|section| {
+                is_remote_whole = section.as_ref().is_none_or(Section::is_empty);
+                section.into_iter().for_each(|section| report.add(section));
+            });
             self.print.report(&report)?;
             advise(&reports);
+            remote?;
+        }
+        if !is_remote_whole {
+            eprintln!("{}", remote::ADVICE);
         }
         if let Some(id) = offline.first() {
             return Err(Failed(format!("broker {id} is not online or does not exist, so its damage is unknown")));
         }
-        Ok(if reports.values().all(|report| report.replicas.is_empty()) { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+        let is_whole = is_remote_whole && reports.values().all(|report| report.replicas.is_empty());
+        Ok(if is_whole { ExitCode::SUCCESS } else { ExitCode::FAILURE })
     }
 }
 

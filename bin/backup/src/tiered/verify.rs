@@ -1,0 +1,122 @@
+//! `ottla tiered verify`: reads all objects in a place, and needs no cluster.
+
+use super::folders::{Folder, Source, selected};
+use super::segments::Segments;
+use super::walk::{Step, Walk, offsets_text};
+use crate::backup::repository::PATIENCE;
+use crate::error::Result;
+use crate::parallel::Threads;
+use crate::progress::{Progress, size, warn};
+use crate::topics::Selection;
+use ottla_store::{Store, StoreError};
+use ottla_tools::cli::Print;
+use ottla_tools::cli::output::{Report, Section};
+use std::ops::Range;
+
+#[derive(Debug, clap::Args)]
+pub struct Verify {
+    #[command(flatten)]
+    source: Source,
+    /// Take only the cluster with this birth number, which `ottla tiered list` shows.
+    #[arg(long, value_name = "BIRTH")]
+    cluster: Option<String>,
+    #[command(flatten)]
+    selection: Selection,
+    #[command(flatten)]
+    threads: Threads,
+    #[command(flatten)]
+    print: Print,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+struct Finding {
+    offsets: Range<i64>,
+    state: &'static str,
+    /// `None` for a gap between segments.
+    object: Option<String>,
+}
+
+impl Verify {
+    pub(super) fn run(self) -> Result<()> {
+        let (store, progress) = (self.source.open(PATIENCE)?, Progress::new("verified"));
+        let folders = selected(&store, self.cluster.as_deref(), &self.selection)?;
+        let sizes = self.threads.map(&folders, || (), |(), folder| Ok(Segments::list(&store, folder)?.bytes()))?;
+        let bytes = sizes.into_iter().fold(0, u64::saturating_add);
+        progress.expect(bytes);
+        let found = self.threads.map(&folders, || (), |(), folder| lasting_findings(&store, folder, &progress))?;
+        let columns = &["cluster", "topic", "partition", "state", "first offset", "last offset", "object"];
+        let (mut section, mut report) = (Section::new("missing or damaged objects", columns), Report::default());
+        for (folder, findings) in folders.iter().zip(&found) {
+            for Finding { offsets, state, object } in findings {
+                section.row(vec![
+                    folder.cluster.as_str().into(),
+                    folder.topic.as_str().into(),
+                    folder.partition.into(),
+                    (*state).into(),
+                    offsets.start.into(),
+                    offsets.clone().next_back().into(),
+                    object.clone().into(),
+                ]);
+            }
+        }
+        report.add(section);
+        match found.iter().map(Vec::len).sum::<usize>() {
+            0 if bytes == 0 => Err(format!("{} has no tiered objects to verify", store.place()).into()),
+            0 => {
+                self.print.report(&report)?;
+                eprintln!(
+                    "Read {}. Only `ottla damage scrub` notices if a partition lacks its first or last segments.",
+                    size(bytes)
+                );
+                Ok(())
+            }
+            count => {
+                self.print.report(&report)?;
+                Err(format!("{} is damaged in {count} place(s)", store.place()).into())
+            }
+        }
+    }
+}
+
+/// A running cluster uploads and deletes meanwhile. So if the folder has changed, a finding counts only if a second pass has it too.
+fn lasting_findings(store: &Store, folder: &Folder, progress: &Progress) -> Result<Vec<Finding>> {
+    let segments = Segments::read(store, folder)?;
+    let mut found = findings(store, folder, &segments, progress)?;
+    if !found.is_empty() {
+        let now = Segments::read(store, folder)?;
+        if now != segments {
+            let again = findings(store, folder, &now, progress)?;
+            found.retain(|finding| again.contains(finding));
+        }
+    }
+    Ok(found)
+}
+
+fn findings(store: &Store, folder: &Folder, segments: &Segments, progress: &Progress) -> Result<Vec<Finding>> {
+    let (mut found, mut named_end) = (Vec::new(), 0);
+    for step in Walk::new(segments, Some(store)) {
+        match step? {
+            Step::Batches(batches, _) => {
+                let bytes = batches.iter().map(|batch| batch.bytes.len() as u64).sum();
+                progress.advance(bytes, bytes);
+            }
+            Step::Fault(offsets, fault) => {
+                let (state, name) = match fault {
+                    StoreError::Missing(name) => ("missing", name),
+                    StoreError::Damaged(name) => ("damaged", name),
+                    StoreError::Exists(_) | StoreError::Failed(_) => return Err(fault.into()),
+                };
+                if name.ends_with(".log") {
+                    named_end = offsets.end.max(named_end);
+                }
+                found.push(Finding { offsets, state, object: Some(name) });
+            }
+            Step::Gap(gap) if gap.end <= named_end => {}
+            Step::Gap(gap) => found.push(Finding { offsets: gap.start.max(named_end)..gap.end, state: "missing", object: None }),
+            Step::LeftOut(offsets, why) => {
+                warn(format!("{}: objects with the {} are left out: {why}", folder.path, offsets_text(&offsets)));
+            }
+        }
+    }
+    Ok(found)
+}

@@ -1,0 +1,344 @@
+//! Tests `ottla tiered` and the scrub of remote records, with objects that are lost, damaged, or left by a lost cluster.
+
+use crate::backup::{committed_records, connect, open_transaction, wait_until, words};
+use crate::broker::{Broker, folder, ottla};
+use ottla_client::TopicPartition;
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+/// The times of ListOffsets for the first local record and the last remote one.
+const EARLIEST_LOCAL: i64 = -4;
+const LATEST_TIERED: i64 = -5;
+
+/// A folder as the remote store of several clusters.
+struct Place(PathBuf);
+
+impl Place {
+    fn new(name: &str) -> Place {
+        Place(folder(name))
+    }
+
+    fn cluster(&self, name: &str) -> Broker {
+        let settings = format!(
+            "remote.log.storage.system.enable=true\nottla.remote.storage={}\nremote.log.manager.task.interval.ms=100\n\
+             remote.fetch.max.wait.ms=100\noffsets.topic.num.partitions=1\ntransaction.state.log.num.partitions=1\n",
+            self.0.display()
+        );
+        Broker::start_set(name, &settings)
+    }
+
+    /// Runs `ottla tiered`, checks its exit code, and returns all that it prints, with single spaces.
+    fn run(&self, broker: Option<&Broker>, line: &str, code: i32) -> String {
+        let mut command = ottla();
+        command.arg("tiered").args(words(line)).arg("--from").arg(&self.0);
+        command.args(broker.iter().flat_map(|broker| ["--bootstrap", &broker.address]));
+        printed(&command.output().unwrap(), code)
+    }
+
+    /// The birth numbers.
+    fn clusters(&self) -> Vec<String> {
+        children(&self.0.join("tiered")).iter().map(|path| name_of(path)).collect()
+    }
+
+    /// The folders of the segments of a partition, ascending.
+    fn segments(&self, cluster: &str, label: &str) -> Vec<PathBuf> {
+        let partitions = children(&self.0.join("tiered").join(cluster));
+        children(partitions.iter().find(|path| name_of(path).starts_with(&format!("{label}."))).unwrap())
+    }
+}
+
+impl Drop for Place {
+    fn drop(&mut self) {
+        let _ = fs::remove_dir_all(&self.0);
+    }
+}
+
+fn printed(output: &std::process::Output, code: i32) -> String {
+    let text = String::from_utf8([&output.stdout[..], &output.stderr].concat()).unwrap();
+    assert_eq!(output.status.code(), Some(code), "{text}");
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+#[track_caller]
+fn has(text: &str, parts: &[&str]) {
+    parts.iter().for_each(|part| assert!(text.contains(part), "{part:?} is not in {text:?}"));
+}
+
+fn name_of(path: &Path) -> String {
+    path.file_name().unwrap().to_str().unwrap().to_owned()
+}
+
+fn children(path: &Path) -> Vec<PathBuf> {
+    let mut all: Vec<_> = path.read_dir().into_iter().flatten().map(|entry| entry.unwrap().path()).collect();
+    all.sort();
+    all
+}
+
+fn contents(path: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    match fs::read(path) {
+        Ok(bytes) => [(path.to_owned(), bytes)].into(),
+        Err(_) => children(path).iter().flat_map(|child| contents(child)).collect(),
+    }
+}
+
+fn copy(from: &Path, to: &Path) {
+    for (path, bytes) in contents(from) {
+        let path = to.join(path.strip_prefix(from).unwrap());
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, bytes).unwrap();
+    }
+}
+
+/// The first object of a segment.
+fn object(segment: &Path) -> PathBuf {
+    children(segment).remove(0)
+}
+
+fn flip(file: &Path, at: usize) {
+    let mut bytes = fs::read(file).unwrap();
+    bytes[at] ^= 1;
+    fs::write(file, bytes).unwrap();
+}
+
+/// The folder for another leader's upload of this segment.
+fn in_term(segment: &Path, term: u64) -> PathBuf {
+    segment.with_file_name(format!("{}-{term}-{:016x}", &name_of(segment)[..20], 7))
+}
+
+fn offset(broker: &Broker, topic: &str, partition: i32, time: i64) -> i64 {
+    let at = TopicPartition::new(&topic.into(), partition);
+    connect(broker).log_offsets(&[at.clone()].into(), time).unwrap().remove(&at).unwrap().unwrap()
+}
+
+/// Creates a topic whose records leave the disk at once, and gives each value a segment of its own.
+fn create_tiered(broker: &Broker, topic: &str, values: &str) {
+    broker.print(&words(&format!("topic create {topic} --config remote.storage.enable=true --config local.retention.ms=1")));
+    for (end, value) in (1..).zip(words(values)) {
+        broker.feed(&["produce", topic], &format!("{value}\n"));
+        wait_until("an upload", || offset(broker, topic, 0, EARLIEST_LOCAL) == end);
+    }
+}
+
+/// "0:a 2:c".
+fn records(broker: &Broker, topic: &str) -> String {
+    let all = committed_records(broker, topic, 0).into_iter().map(|(offset, _, value)| format!("{offset}:{value}"));
+    all.collect::<Vec<_>>().join(" ")
+}
+
+#[test]
+fn a_recovered_topic_has_its_offsets_and_only_whole_committed_transactions() {
+    let place = Place::new("lost-place");
+    let old = place.cluster("lost-old");
+    old.print(&words("topic create orders --partitions 2 --config remote.storage.enable=true --config segment.bytes=1048576"));
+    // Three such records fill a segment.
+    let write = |name: &str| open_transaction(&old, name, &format!("{name:.<330}").repeat(1_000));
+    ["deleted", "first"].into_iter().for_each(|name| write(name).commit().unwrap());
+    write("aborted").abort().unwrap();
+    let (mut cut, mut late) = (write("cut"), write("aborted-late"));
+    write("second").commit().unwrap();
+    wait_until("four markers", || (0..2).all(|partition| offset(&old, "orders", partition, ottla_client::LATEST) == 10));
+    write("local").commit().unwrap();
+    cut.commit().unwrap();
+    late.abort().unwrap();
+    let all = |broker: &Broker| [0, 1].map(|partition| committed_records(broker, "orders", partition));
+    wait_until("the markers", || all(&old).iter().all(|records| records.len() == 5));
+    let mut expected = all(&old);
+    for (partition, records) in (0..).zip(&mut expected) {
+        records.retain(|(_, _, value)| !value.starts_with("cut") && !value.starts_with("local"));
+        wait_until("the uploads", || offset(&old, "orders", partition, LATEST_TIERED) >= records[2].0);
+    }
+    drop(old);
+    let (birth, before) = (place.clusters().remove(0), contents(&place.0));
+    let listed: Value = serde_json::from_str(&place.run(None, "list --output json", 0)).unwrap();
+    let row = &listed["partitions"][1];
+    assert_eq!((&row["cluster"], &row["topic"], &row["partition"]), (&birth.as_str().into(), &"orders".into(), &1.into()));
+    place.run(None, "verify", 0);
+
+    let new = place.cluster("lost-new");
+    has(&place.run(Some(&new), "recover --topic orders --partitions 1", 1), &["at least 2"]);
+    has(&place.run(Some(&new), "recover --topic order", 1), &["no objects of topic order."]);
+    let line = "recover --topic orders --partitions 3 --config local.retention.ms=1";
+    has(
+        &place.run(Some(&new), line, 0),
+        &["1 transaction(s) from offset", "begin again at offset 0: 2", "nor the topic's settings"],
+    );
+    assert!(all(&new) == expected);
+    has(&new.print(&words("config get --topic orders")).replace(' ', ""), &["retention.ms-1"]);
+    open_transaction(&new, "new", "new").commit().unwrap();
+    wait_until("a new transaction", || all(&new).iter().all(|records| records.len() == 4));
+    wait_until("the new cluster's upload", || offset(&new, "orders", 0, EARLIEST_LOCAL) > expected[0][2].0);
+    has(&place.run(Some(&new), line, 0), &["only compares"]);
+    assert!(all(&new)[0][..3] == expected[0]);
+    assert!(contents(&place.0.join("tiered").join(&birth)) == before);
+
+    has(&place.run(Some(&new), "recover --topic orders --as again", 1), &["several clusters"]);
+    has(&place.run(Some(&new), &format!("orphans --lost-cluster {birth} --delete"), 0), &["recovered yes"]);
+    assert!(!place.clusters().contains(&birth) && all(&new)[0][..3] == expected[0]);
+}
+
+#[test]
+fn a_gap_hides_aborted_records_and_a_second_run_goes_on() {
+    let place = Place::new("gaps-place");
+    let broker = place.cluster("gaps-broker");
+    broker.print(&words("topic create orders --partitions 2 --config remote.storage.enable=true --config segment.bytes=1048576"));
+    // One producer aborts and then commits. Each large record begins a segment, so the marker of the abort is in the second one.
+    let large = "x".repeat(700_000);
+    let mut producer = open_transaction(&broker, "one", &format!("aborted{large}"));
+    let fill = || drop(broker.feed(&words("produce orders --partition 0"), &format!("plain{large}\n")));
+    fill();
+    producer.abort().unwrap();
+    wait_until("the marker", || offset(&broker, "orders", 0, ottla_client::LATEST) == 3);
+    fill();
+    producer.add_now("orders", Some(0), &ottla_client::Draft { value: Some(b"committed"), ..Default::default() }).unwrap();
+    producer.commit().unwrap();
+    wait_until("the marker", || committed_records(&broker, "orders", 0).len() == 3);
+    fill();
+    wait_until("the uploads", || offset(&broker, "orders", 0, LATEST_TIERED) == 5);
+    drop((producer, broker));
+    let (segments, new) = (place.segments(&place.clusters()[0], "orders-0"), place.cluster("gaps-new"));
+    let short = |topic| records(&new, topic).replace(&large, "");
+
+    flip(&object(&segments[1]), 100);
+    has(&place.run(None, "verify", 1), &["orders 0 damaged 1 2 tiered/"]);
+    has(
+        &place.run(Some(&new), "recover --topic orders --as skips --skip-damage", 1),
+        &["topic skips lacks the offsets 1 to 2", "is open"],
+    );
+    assert_eq!(short("skips"), "3:plain 4:committed");
+    has(&place.run(Some(&new), "recover --topic orders", 1), &["is damaged", "offsets 1 to 2", "refuses producers"]);
+    has(&place.run(Some(&new), "orphans", 0), &["in use no"]);
+    flip(&object(&segments[1]), 100);
+    place.run(Some(&new), "recover --topic orders", 0);
+    assert_eq!(short("orders"), "1:plain 3:plain 4:committed");
+}
+
+#[test]
+fn overlapping_unfinished_and_replaced_uploads_give_each_offset_once() {
+    let place = Place::new("uploads-place");
+    let old = place.cluster("uploads-old");
+    create_tiered(&old, "t", "a b c d e");
+    create_tiered(&old, "other", "v w");
+    connect(&old).delete_records("t", 0, 1).unwrap();
+    let birth = place.clusters().remove(0);
+    wait_until("a sweep", || place.segments(&birth, "t-0").len() == 4);
+    drop(old);
+    let (t, other, new) = (place.segments(&birth, "t-0"), place.segments(&birth, "other-0"), place.cluster("uploads-new"));
+    let (partition, saved) = (t[0].parent().unwrap(), place.0.join("saved"));
+    copy(partition, &saved);
+    let recover = |name: &str, more: &str, code| {
+        let text = place.run(Some(&new), format!("recover --topic t --cluster {birth} --as {name} {more}").trim(), code);
+        fs::remove_dir_all(partition).unwrap();
+        copy(&saved, partition);
+        text
+    };
+
+    // An earlier leader's copy stands in for a damaged object. A damaged index costs nothing, and neither does a missing one.
+    copy(&t[0], &in_term(&t[0], 1));
+    flip(&object(&t[0]), 67);
+    flip(&t[1].join("index"), 34);
+    fs::remove_file(t[2].join("index")).unwrap();
+    fs::write(t[3].join("notes.txt"), "").unwrap();
+    has(&place.run(None, "verify --topic t", 1), &["t 0 damaged 1 1", "t 0 damaged 2 2", "t 0 missing 3 3", "in 3 place(s)"]);
+    has(&recover("whole", "", 0), &["whole 0 1 4 0 0"]);
+    assert_eq!(records(&new, "whole"), "1:b 2:c 3:d 4:e");
+    assert_eq!(offset(&new, "whole", 0, ottla_client::EARLIEST), 1);
+    has(&recover("whole", "--generation 999", 1), &["no generation 999"]);
+
+    // The last upload has written only its first and its third object.
+    fs::remove_file(t[1].join("index")).unwrap();
+    fs::rename(object(&t[3]), t[1].join(name_of(&object(&t[3])))).unwrap();
+    t[2..].iter().for_each(|segment| fs::remove_dir_all(segment).unwrap());
+    has(&recover("unfinished", "", 0), &["offsets 4 to 4 are left out"]);
+    assert_eq!(records(&new, "unfinished"), "1:b 2:c");
+
+    // After an unclean election, a later leader has written offset 1 again.
+    copy(&other[1], &in_term(&t[0], 99));
+    has(&recover("unclean", "", 0), &["offsets 1 to 4 are left out"]);
+    assert_eq!(records(&new, "unclean"), "1:w");
+
+    fs::remove_dir_all(&t[1]).unwrap();
+    fs::remove_file(object(&t[3])).unwrap();
+    has(&place.run(None, "verify --topic t", 1), &["t 0 missing 2 2 -", "t 0 missing 4 4 tiered/", "in 2 place(s)"]);
+    has(&place.run(Some(&new), &format!("recover --topic t --cluster {birth}"), 1), &["offsets 2 to 2", "offsets 4 to 4"]);
+    assert!(connect(&new).partitions("t").is_err());
+    has(&recover("gaps", "--skip-damage", 1), &["2 gap(s)"]);
+    assert_eq!((records(&new, "gaps").as_str(), offset(&new, "gaps", 0, ottla_client::LATEST)), ("1:b 3:d", 5));
+
+    // The topic was deleted and created again, and the brokers had not swept the first one yet.
+    copy(other[0].parent().unwrap(), &partition.with_file_name("t-0.500"));
+    has(&recover("later", "", 1), &["--generation"]);
+    let first = name_of(partition).replace("t-0.", "");
+    has(&recover("later", &format!("--generation {first},500"), 1), &["different topics"]);
+    recover("later", "--generation 500", 0);
+    assert_eq!(records(&new, "later"), "0:v 1:w");
+    has(&recover("gaps", "--generation 500", 1), &["never overwrites"]);
+}
+
+#[test]
+fn only_recovered_and_abandoned_objects_of_the_named_cluster_are_deleted() {
+    let place = Place::new("orphans-place");
+    let old = place.cluster("orphans-old");
+    ["back", "part", "waits", "again"].into_iter().for_each(|topic| create_tiered(&old, topic, "a b"));
+    let lost = place.clusters().remove(0);
+    let delete = |broker: &Broker, cluster: &str, more: &str, code| {
+        place.run(Some(broker), format!("orphans --lost-cluster {cluster} --delete {more}").trim(), code)
+    };
+    // A copy in the same cluster does not free the objects of its original.
+    place.run(Some(&old), "recover --topic back --as twin", 0);
+    let before = contents(&place.0);
+    has(&delete(&old, &lost, "--abandon back,waits", 1), &["4 topic(s) may be needed"]);
+    drop(old);
+
+    let new = place.cluster("orphans-new");
+    create_tiered(&new, "again", "c");
+    let own = place.clusters().into_iter().find(|birth| *birth != lost).unwrap();
+    place.run(Some(&new), "recover --topic back", 0);
+    place.run(Some(&new), &format!("recover --topic again --cluster {lost} --as again-old"), 0);
+    let damaged = object(&place.segments(&lost, "part-0")[1]);
+    flip(&damaged, 67);
+    place.run(Some(&new), "recover --topic part --skip-damage", 1);
+    flip(&damaged, 67);
+    has(&place.run(Some(&new), "recover --topic part", 1), &["lacks records that the objects have"]);
+    let strangers = [place.0.join("backups/kept"), place.segments(&lost, "back-0")[0].join("notes.txt")];
+    fs::create_dir(place.0.join("backups")).unwrap();
+    strangers.iter().for_each(|file| fs::write(file, "").unwrap());
+
+    place.run(Some(&new), "orphans --delete", 2);
+    has(&place.run(Some(&new), "orphans", 0), &["in use no", "partly recovered no", "not recovered no"]);
+    delete(&new, &own, "--abandon again", 1);
+    assert!(before.iter().all(|(path, bytes)| fs::read(path).unwrap() == *bytes));
+    let left = || {
+        let listed: Value = serde_json::from_str(&place.run(None, &format!("list --cluster {lost} --output json"), 0)).unwrap();
+        let topics = listed["partitions"].as_array().unwrap().iter().map(|row| row["topic"].as_str().unwrap());
+        topics.collect::<Vec<_>>().join(" ")
+    };
+    has(&delete(&new, &lost, "", 1), &["2 topic(s) may be needed"]);
+    assert_eq!(left(), "part waits");
+    delete(&new, &lost, "--topic waits --abandon waits", 0);
+    assert_eq!(left(), "part");
+    assert!(strangers.iter().all(|file| file.exists()));
+    assert_eq!(["again", "again-old", "back"].map(|topic| records(&new, topic)), ["0:c", "0:a 1:b", "0:a 1:b"]);
+    place.run(None, &format!("verify --cluster {own}"), 0);
+}
+
+#[test]
+fn a_scrub_names_the_remote_records_that_no_consumer_can_read() {
+    let place = Place::new("remote-scrub-place");
+    let mut broker = place.cluster("remote-scrub");
+    create_tiered(&broker, "t", "a b c d e");
+    let scrub = |broker: &Broker, more: &str, code| printed(&broker.tool(&words(&format!("damage scrub {more}"))), code);
+    has(&scrub(&broker, "--broker 1", 0), &["no damaged remote records"]);
+    let segments = place.segments(&place.clusters()[0], "t-0");
+    flip(&object(&segments[0]), 67);
+    fs::remove_dir_all(&segments[4]).unwrap();
+    // The leader has the objects in memory.
+    broker.restart();
+    broker.wait_for_leaders();
+    // On a busy machine, a slow object looks like a missing one.
+    wait_until("exactly these ranges", || {
+        scrub(&broker, "--patience-ms 2000", 1).contains("LAST OFFSET t 0 damaged 0 0 t 0 unavailable 4 4")
+    });
+    scrub(&broker, "--disks-only", 0);
+}
