@@ -172,6 +172,8 @@ impl StoreSettings {
         // One secret may be a part of another.
         secrets.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
         let error = secrets.into_iter().fold(error.to_string(), |line, secret| line.replace(secret, "[hidden]"));
+        // A patient client has no such limit.
+        let error = error.replace(&format!("max_retries: {}, ", usize::MAX), "");
         let mut line = error.split(['<', '{']).next().unwrap_or_default().to_string();
         if let Some((code, _)) = error.split_once("<Code>").and_then(|(_, rest)| rest.split_once('<')) {
             line.push_str(code);

@@ -68,6 +68,8 @@ fn no_message_has_a_credential() {
     assert!(!format!("{settings:?}").contains("sesame"));
     let error = "POST /?Token=other with sesame-opens\n403: <Error><Code>ExpiredToken</Code><Token-0>other</Token-0>";
     assert_eq!(settings.redact(error), "POST / with [hidden] 403: ExpiredToken");
+    let patient = format!("after 9 retries, max_retries: {}, retry_timeout: 3s", usize::MAX);
+    assert_eq!(settings.redact(&patient), "after 9 retries, retry_timeout: 3s");
 }
 
 #[test]

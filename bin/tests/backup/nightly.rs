@@ -2,6 +2,7 @@
 
 use super::{SETTINGS, committed_records, create, files, offline, place, produce, restore, start, wait_until, words};
 use crate::broker::{Broker, free_port};
+use crate::full_disks::{mount, with_own_mounts};
 use crate::metrics::get;
 use std::path::PathBuf;
 
@@ -56,6 +57,9 @@ fn keep_deletes_only_old_backups_of_its_own_cluster_and_topics() {
     broker.sentence(&line(&place, "--keep 1"), 1);
     let other = run(&broker, "--keep 1 --take-over");
     assert_eq!(ids(&broker), [&*fourth, &again, &other]);
+    let listed: serde_json::Value = serde_json::from_str(&offline(&place, "list --output json").1).unwrap();
+    let [owners, partial] = ["owner", "partial"].map(|column| [0, 1, 2].map(|row| listed["backups"][row][column].clone()));
+    assert!(owners[0] == owners[1] && owners[1] != owners[2] && partial == [false, true, false], "{listed}");
     broker.print(&restore(&place, &format!("--backup {fourth}")));
     assert_eq!(committed_records(&broker, "orders", 0).len(), 2);
 }
@@ -86,6 +90,7 @@ fn a_deletion_that_arrives_after_its_lock_has_expired_harms_no_new_backup() {
     let (place, id, doomed) = (place(&broker), create(&broker), objects(&broker));
     // A deletion fails between its note and the objects, because a file is in the way of the note's folder.
     let notes = broker.folder.join("place/backups/deletions");
+    std::fs::remove_dir_all(&notes).unwrap();
     std::fs::write(&notes, "").unwrap();
     assert!(!offline(&place, &format!("delete --backup {id}")).0);
     assert_eq!(objects(&broker), doomed, "no object goes without a note");
@@ -102,5 +107,26 @@ fn a_deletion_that_arrives_after_its_lock_has_expired_harms_no_new_backup() {
     broker.print(&restore(&place, "--topic orders --as again"));
     assert_eq!(committed_records(&broker, "again", 0), committed_records(&broker, "orders", 0));
     broker.print(&line(&place, "--keep 1"));
-    assert_eq!((files(notes).len(), objects(&broker).len()), (1, 2), "the new note, and an object for each topic");
+    assert_eq!(
+        (files(notes).len(), objects(&broker).len()),
+        (2, 2),
+        "the new note, the folder's own file, and an object for each topic"
+    );
+}
+
+#[test]
+fn a_deletion_frees_a_full_disk() {
+    with_own_mounts(|| {
+        let broker = start("backup-full-disk");
+        // The note for these objects is larger than their manifest.
+        broker.print(&words(&format!("topic create {} --partitions 30", "long".repeat(50))));
+        (0..30).for_each(|it| drop(broker.feed(&words(&format!("produce {} --partition {it}", "long".repeat(50))), "1\n")));
+        let volume = mount(broker.folder.join("place"), 1);
+        let id = create(&broker);
+        std::fs::write(volume.join("ballast"), vec![1; 2 << 20]).unwrap_err();
+        let (is_done, said) = offline(&place(&broker), &format!("delete --backup {id}"));
+        assert!(is_done && said.contains("30 objects"), "{said}");
+        assert!(!volume.join("backups/topics").exists());
+        assert!(std::process::Command::new("umount").arg(volume).status().unwrap().success());
+    });
 }

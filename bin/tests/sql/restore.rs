@@ -1,7 +1,7 @@
 //! A service whose cluster comes back from a backup, or is adopted.
 
 use super::{QUICK_GROUPS, Server, TAPS, TOTALS};
-use crate::backup::{wait_until, words};
+use crate::backup::{committed_records, wait_until, words};
 use crate::broker::{Broker, Process};
 use serde_json::json;
 
@@ -33,4 +33,37 @@ fn a_query_goes_on_after_a_restore_and_an_adoption_and_counts_each_record_once()
     let server = Server::start(&third, "first", &[]);
     server.api.tap("a", 1_000);
     assert_eq!(server.api.rows("SELECT fares FROM totals EMIT CHANGES LIMIT 4;"), json!([[1], [11], [111], [1111]]));
+}
+
+#[test]
+fn no_copy_takes_the_name_of_a_deleted_topic_that_a_query_has_read() {
+    let settings = format!("{QUICK_GROUPS}offsets.topic.num.partitions=2\ntransaction.state.log.num.partitions=2\n");
+    let (broker, source) = (Broker::start_set("sql-twice", &settings), Broker::start_set("sql-twice-source", &settings));
+    let (server, place) = (Server::start(&broker, "first", &[]), broker.folder.join("place").display().to_string());
+    server.api.run(TAPS);
+    server.api.tap("a", 1);
+    // The backup knows nothing of the query.
+    broker.print(&["backup", "create", "--to", &place]);
+    source.print(&["backup", "restore", "--from", &place, "--topic", "taps"]);
+    server.api.run("SET 'auto.offset.reset'='earliest'; CREATE STREAM copied WITH (KAFKA_TOPIC='copied') AS SELECT * FROM taps;");
+    let count = |topic| (0..2).map(|partition| committed_records(&broker, topic, partition).len()).sum::<usize>();
+    wait_until("the query", || count("copied") == 1);
+    broker.print(&words("topic delete taps"));
+
+    let (restore, reason) = (["backup", "restore", "--from", &place, "--topic", "taps"], "query has read an earlier topic taps");
+    let has_taps = || broker.print(&words("topic list")).contains("taps");
+    let said = broker.sentence(&restore, 1);
+    assert!(said.contains(reason), "{said}");
+    wait_until("the deletion of the empty copy", || !has_taps());
+    let log = broker.folder.join("adopt.log");
+    let mut adopt = broker.command(&["adopt", "--from", &source.address]);
+    let following = Process::start(adopt.stderr(std::fs::File::create(&log).unwrap()));
+    wait_until("the refusal", || std::fs::read_to_string(&log).unwrap().contains(reason));
+    drop(following);
+    wait_until("the deletion of the empty copy", || !has_taps());
+    assert_eq!(count("copied"), 1);
+
+    server.api.run("DROP STREAM copied;");
+    wait_until("the restore", || broker.tool(&restore).status.success());
+    assert_eq!(count("taps"), 1);
 }

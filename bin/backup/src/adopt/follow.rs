@@ -3,6 +3,7 @@
 
 use super::copier::{Copier, Share, shares};
 use super::survey::{Clusters, Options, Pair, REMEDY, Survey, ids};
+use crate::backup::queries::Queries;
 use crate::cluster::{Cluster, Offsets};
 use crate::error::{Result, some_of};
 use crate::parallel::locked;
@@ -28,12 +29,14 @@ struct Follower<'a> {
     acls: BTreeSet<Acl>,
     /// The topics that this run has followed, with the ids of their copies.
     followed: BTreeMap<String, String>,
+    /// The ids of originals whose copies got a new id, and were deleted for a SQL query.
+    renamed: Mutex<BTreeSet<String>>,
     last_line: String,
 }
 
 pub(super) fn run(options: &Options, replication: Replication) -> Result<()> {
-    let (acls, followed, last_line) = Default::default();
-    let mut follower = Follower { options, replication, clusters: options.clusters(), acls, followed, last_line };
+    let (acls, followed, renamed, last_line) = Default::default();
+    let mut follower = Follower { options, replication, clusters: options.clusters(), acls, followed, renamed, last_line };
     let survey = follower.begin()?;
     let shared: Vec<Mutex<Share>> = (0..options.threads.count()).map(|_| Mutex::default()).collect();
     let (is_over, bytes) = (AtomicBool::new(false), AtomicU64::new(0));
@@ -127,9 +130,15 @@ impl Follower<'_> {
 
     fn copy_topics(&mut self, survey: &mut Survey) -> Result<()> {
         let (options, replication) = (self.options, self.replication);
+        let queries = if survey.new.is_empty() { Queries::default() } else { self.clusters.target.queries()? };
+        let try_create = |target: &mut Cluster, original: &Topic| -> Result<Topic> {
+            queries.check(&original.name, Some(original.id.as_str()).filter(|id| !locked(&self.renamed).contains(*id)))?;
+            let copy = target.create_copy(original, &options.origin_of(original), replication)?;
+            queries.check_new(target, &copy).inspect_err(|_| locked(&self.renamed).extend([original.id.clone()]))?;
+            Ok(copy)
+        };
         let create = |target: &mut Cluster, original: &Topic| {
-            let copy = target.create_copy(original, &options.origin_of(original), replication);
-            let copy = copy.inspect_err(|error| warn(format!("Ottla can't create a copy yet: {error}")));
+            let copy = try_create(target, original).inspect_err(|error| warn(format!("Ottla can't create a copy yet: {error}")));
             Ok(copy.ok().map(|copy| Pair { original: original.clone(), copy }))
         };
         survey

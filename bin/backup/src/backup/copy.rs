@@ -5,6 +5,7 @@
 //!
 //! Offsets that the cluster can't read become a gap. The next backup does not continue such a partition, so it tries them again.
 
+use super::deletion::Doomed;
 use super::manifest::{Manifest, SavedLog, SavedObject, SavedTopic, folder};
 use super::owner::Owner;
 use super::repository::{Listing, Repository};
@@ -37,7 +38,7 @@ pub(super) struct Copier<'a> {
     /// The objects that need no second write.
     trusted: Option<Listing>,
     /// The names that no object may get: see `deletion`.
-    doomed: BTreeSet<String>,
+    doomed: Doomed,
     /// The folders whose logs this run has compared with their partitions.
     seen: Mutex<BTreeSet<String>>,
     /// By their folders.
@@ -293,7 +294,7 @@ impl<'a> Copier<'a> {
     /// the batch does not cover that field, and a restore replaces it.
     fn next_chunk(&self, folder: &str, batches: &mut impl Iterator<Item = Result<(Batch, Bytes)>>) -> Result<Option<Chunk>> {
         let (Some(mut chunk), mut epoch) = (next_chunk(batches)?, 0_i32) else { return Ok(None) };
-        while self.doomed.contains(&chunk.object.name(folder)) {
+        while self.doomed.has(&chunk.object.name(folder)) {
             let mut first = chunk.parts[0].to_vec();
             first[EPOCH_AT].copy_from_slice(&epoch.to_be_bytes());
             chunk.parts[0] = first.into();

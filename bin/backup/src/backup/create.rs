@@ -69,7 +69,7 @@ impl Create {
         if !self.take_over {
             repository.require_owner(&cluster.owner()?)?;
         }
-        let owner = cluster.born_owner()?;
+        let owner = cluster.identified_owner()?;
         let copier = if self.full { Copier::full(&repository) } else { Copier::incremental(&repository) }?;
         let (topics, Cut { mut groups, time_ms, .. }) = self.copy_to_a_cut(cluster, &copier)?;
         keep_topics(&mut groups, |name| topics.binary_search_by(|topic| topic.name.as_str().cmp(name)).is_ok());
@@ -77,7 +77,7 @@ impl Create {
         let is_partial = !self.selection.topic.is_empty() || !self.selection.exclude_topic.is_empty() || is_adopting;
         let mut manifest = Manifest {
             cluster: owner.cluster.clone(),
-            birth: owner.birth.clone(),
+            owner: owner.id.clone(),
             time_ms,
             is_partial,
             selection: is_partial.then(|| self.choice()),
@@ -91,7 +91,7 @@ impl Create {
             quotas: cluster.quotas()?,
         };
         manifest.allow_for(&cluster.away);
-        if owner.birth.is_some() && !owner.continues_as(&cluster.owner()?) {
+        if owner.id.is_some() && !owner.continues_as(&cluster.owner()?) {
             return Err("another cluster has replaced the one with which the backup began".into());
         }
         let id =

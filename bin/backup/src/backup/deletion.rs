@@ -2,11 +2,13 @@
 //!
 //! ```text
 //! backups/deletions/<milliseconds since 1970>-<random name>     a note: the names of objects, one in each line
+//! backups/deletions/<milliseconds since 1970>-<file name>       on a full disk, an empty note for one object
 //! ```
 //!
 //! A command writes a note, checks its lock, deletes these objects, and then deletes the note. So the next owner of the lock finds a note
 //! for each request that may still be on its way. The objects of such notes are *doomed*, and no new backup uses their names.
 
+use super::lock::put_empty;
 use super::manifest::Manifest;
 use super::repository::{Repository, manifest_name};
 use crate::error::Result;
@@ -20,6 +22,20 @@ const OBJECTS_PER_NOTE: usize = 1_000;
 /// An interrupted deletion leaves one note. Another deletion removes it after 30 days.
 const NOTE_MS: i64 = 30 * 86_400_000;
 
+/// The names of doomed objects, some without their folders.
+#[derive(Debug)]
+pub(super) struct Doomed(BTreeSet<String>);
+
+impl Doomed {
+    pub(super) fn has(&self, name: &str) -> bool {
+        self.0.contains(name) || self.0.contains(file_name(name))
+    }
+}
+
+fn file_name(name: &str) -> &str {
+    name.rsplit('/').next().unwrap_or(name)
+}
+
 impl Repository {
     /// Deletes backups, and the objects that no other one needs. Needs the lock.
     pub(super) fn delete(&self, ids: &[String]) -> Result<()> {
@@ -29,9 +45,15 @@ impl Repository {
             self.check_lock()?;
             self.store.delete(&[manifest_name(id)])?;
         }
-        for names in unused.chunks(OBJECTS_PER_NOTE) {
-            let note = format!("{BACKUPS}/deletions/{}-{}", now_ms(), random_hex::<8>()?);
-            self.store.put(&note, vec![names.join("\n").into()])?;
+        let mut rest = unused.as_slice();
+        while let Some(first) = rest.first() {
+            let named = |end: &str| format!("{BACKUPS}/deletions/{}-{end}", now_ms());
+            let (mut note, mut names) = (named(&random_hex::<8>()?), &rest[..rest.len().min(OBJECTS_PER_NOTE)]);
+            if let Err(error) = self.store.put(&note, vec![names.join("\n").into()]) {
+                (note, names) = (named(file_name(first)), &rest[..1]);
+                put_empty(&self.store, &note, error)?;
+            }
+            rest = &rest[names.len()..];
             self.check_lock()?;
             self.store.delete(names)?;
             self.store.delete(&[note])?;
@@ -58,21 +80,22 @@ impl Repository {
 
     /// The names and times of all notes.
     fn notes(&self) -> Result<Vec<(String, i64)>> {
-        let time = |name: &str| name.rsplit('/').next()?.split_once('-')?.0.parse().ok();
+        let time = |name: &str| file_name(name).split_once('-')?.0.parse().ok();
         let listed = self.store.list(&format!("{BACKUPS}/deletions"))?;
         Ok(listed.into_iter().filter_map(|it| time(&it.name).map(|time_ms| (it.name, time_ms))).collect())
     }
 
     /// The names of the doomed objects. Needs the lock, and must precede the listing of the objects: a note that is gone by now
     /// has had its effect.
-    pub(super) fn doomed(&self) -> Result<BTreeSet<String>> {
+    pub(super) fn doomed(&self) -> Result<Doomed> {
         let mut doomed = BTreeSet::new();
         for (name, _) in self.notes()? {
+            doomed.extend(file_name(&name).split_once('-').map(|(_, end)| end.to_owned()));
             match self.store.get(&name, MANIFEST_BYTES_MAX) {
                 Err(StoreError::Missing(_)) => {}
                 note => doomed.extend(String::from_utf8_lossy(&note?).lines().map(str::to_owned)),
             }
         }
-        Ok(doomed)
+        Ok(Doomed(doomed))
     }
 }

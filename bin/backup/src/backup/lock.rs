@@ -12,7 +12,7 @@
 use crate::error::Result;
 use crate::progress::warn;
 use bytes::Bytes;
-use ottla_store::{BACKUPS, Store, StoreError};
+use ottla_store::{BACKUPS, Place, Store, StoreError};
 use ottla_system::entropy::{random_bytes, random_hex};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -26,7 +26,7 @@ const BEAT_INTERVAL: Duration = Duration::from_secs(2);
 const LEASE_MS: u16 = 30_000;
 /// A larger claim or counter counts as damaged.
 const OBJECT_BYTES: u64 = 4_096;
-/// Commands that begin together withdraw, and try again after a random pause, so often.
+/// A command tries so often to take the lock. If two write their claims at once, both delete them, and pause for a random time.
 const ATTEMPTS: usize = 20;
 const POLL: Duration = Duration::from_millis(250);
 
@@ -77,7 +77,8 @@ impl Lock {
             await_vacancy(store)?;
             prepare()?;
             let name = format!("{BACKUPS}/locks/{}", random_hex::<16>()?);
-            store.put(&name, vec![claim.clone()])?;
+            // A full disk still takes an empty file, which counts as a default claim. A deletion then makes room for the counter.
+            store.put(&name, vec![claim.clone()]).or_else(|error| put_empty(store, &name, error))?;
             let mut lock = Lock { store: store.clone(), name, beating: None };
             if claims(store)? == [lock.name.as_str()] {
                 lock.beat();
@@ -121,6 +122,11 @@ impl Drop for Lock {
             warn(format!("the lock stays until it expires: {error}"));
         }
     }
+}
+
+/// Writes an empty object after another write has failed with `error`, if the place is a folder.
+pub(super) fn put_empty(store: &Store, name: &str, error: StoreError) -> std::result::Result<(), StoreError> {
+    if matches!(store.place(), Place::Folder(_)) { store.put(name, Vec::new()).map_err(|_| error) } else { Err(error) }
 }
 
 fn remove(store: &Store, claim: &str) -> Result<()> {
@@ -170,7 +176,7 @@ fn await_vacancy(store: &Store) -> Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use ottla_store::{Place, StoreSettings};
+    use ottla_store::StoreSettings;
 
     #[test]
     fn a_lock_excludes_others_until_it_is_released_or_expires() {

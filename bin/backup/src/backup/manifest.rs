@@ -28,9 +28,9 @@ const VERSION_WITH_GAPS: u32 = 2;
 pub(super) struct Manifest {
     /// The id of the cluster.
     pub cluster: String,
-    /// See `owner`.
+    /// The id that tells clusters apart: see the module `owner`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub birth: Option<String>,
+    pub owner: Option<String>,
     /// The moment that the backup shows, in milliseconds since 1970.
     pub time_ms: i64,
     /// Whether it lacks topics of the cluster.

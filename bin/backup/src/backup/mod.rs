@@ -11,6 +11,7 @@ mod keep;
 mod lock;
 mod manifest;
 mod owner;
+pub(crate) mod queries;
 pub(crate) mod repository;
 mod restore;
 
@@ -99,7 +100,7 @@ impl List {
     fn run(self) -> Result<()> {
         let repository = self.source.open(PATIENCE)?;
         let (mut section, mut outcome) =
-            (Section::new("backups", &["id", "cluster", "topics", "groups", "users", "bytes"]), Ok(()));
+            (Section::new("backups", &["id", "cluster", "topics", "groups", "users", "bytes", "owner", "partial"]), Ok(()));
         for id in repository.ids()? {
             match repository.read(&id) {
                 Ok(it) => {
@@ -114,6 +115,8 @@ impl List {
                         it.groups.len().into(),
                         it.users.len().into(),
                         bytes,
+                        it.owner.into(),
+                        it.is_partial.into(),
                     ]);
                 }
                 Err(error) => std::mem::replace(&mut outcome, Err(error)).unwrap_or_else(|earlier| eprintln!("error: {earlier}")),

@@ -1,27 +1,27 @@
 //! [`Owner`]: tells the backups of different clusters apart.
 //!
 //! The cluster id follows from the voters, so a cluster that has lost all its disks has the old one. Restored topics keep their ids.
-//! But each cluster draws its own id for `__consumer_offsets`, which no import can create. That id is the cluster's *birth*.
+//! But each cluster draws its own id for `__consumer_offsets`, which no import can create. It is the id of the owner.
 //! Manifests of earlier releases lack it. For them, the cluster id and the ids of the topics decide.
 
 use super::manifest::Manifest;
 use super::repository::Repository;
 use crate::cluster::Cluster;
-use crate::error::Result;
+use crate::error::{Result, some_of};
 use crate::groups::Pending;
 use ottla_core::controller::CONSUMER_OFFSETS;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-/// A cluster with too few brokers for that topic has no birth. The command waits so long for one.
-const BIRTH_WAIT: Duration = Duration::from_secs(10);
-const BIRTH_POLL: Duration = Duration::from_millis(50);
+/// A cluster with too few brokers for that topic has no id. The command waits so long for one.
+const ID_WAIT: Duration = Duration::from_secs(10);
+const ID_POLL: Duration = Duration::from_millis(50);
 
 /// The cluster that some backups come from.
 #[derive(Debug, Default)]
 pub(super) struct Owner {
     pub cluster: String,
-    pub birth: Option<String>,
+    pub id: Option<String>,
     topic_ids: BTreeSet<String>,
     /// Whether it has had further topics.
     is_partial: bool,
@@ -30,16 +30,16 @@ pub(super) struct Owner {
 impl Owner {
     pub(super) fn of(manifest: &Manifest) -> Owner {
         let topic_ids = manifest.topics.iter().map(|saved| saved.topic.id.clone()).collect();
-        Owner { cluster: manifest.cluster.clone(), birth: manifest.birth.clone(), topic_ids, is_partial: manifest.is_partial }
+        Owner { cluster: manifest.cluster.clone(), id: manifest.owner.clone(), topic_ids, is_partial: manifest.is_partial }
     }
 
     /// Whether `later` is the same cluster.
     pub(super) fn continues_as(&self, later: &Owner) -> bool {
-        if let (Some(own), Some(other)) = (&self.birth, &later.birth) {
+        if let (Some(own), Some(other)) = (&self.id, &later.id) {
             return own == other;
         }
         let shares_topics = later.is_partial || self.topic_ids.is_empty() || !self.topic_ids.is_disjoint(&later.topic_ids);
-        self.cluster == later.cluster && shares_topics && (self.birth.is_none() || later.birth.is_some())
+        self.cluster == later.cluster && shares_topics && (self.id.is_none() || later.id.is_some())
     }
 
     /// Adds a later backup. Returns whether it is of the same cluster; if not, that cluster is the owner from now on.
@@ -56,24 +56,24 @@ impl Cluster {
     /// The running cluster. Retries.
     pub(super) fn owner(&mut self) -> Result<Owner> {
         let metadata = self.client.persist(|client| client.metadata(None))?;
-        let birth = metadata.topics.iter().find(|topic| topic.name.as_deref() == Some(CONSUMER_OFFSETS));
+        let id = metadata.topics.iter().find(|topic| topic.name.as_deref() == Some(CONSUMER_OFFSETS));
         Ok(Owner {
             cluster: metadata.cluster_id.as_deref().unwrap_or_default().to_owned(),
-            birth: birth.map(|topic| topic.topic_id.to_string()),
+            id: id.map(|topic| topic.topic_id.to_string()),
             topic_ids: metadata.topics.iter().map(|topic| topic.topic_id.to_string()).collect(),
             is_partial: false,
         })
     }
 
-    /// The same, but a cluster without a birth first creates the topic, as it does for its first group.
-    pub(super) fn born_owner(&mut self) -> Result<Owner> {
+    /// The same, but a cluster without an id first creates the topic, as it does for its first group.
+    pub(super) fn identified_owner(&mut self) -> Result<Owner> {
         let (began, mut owner) = (Instant::now(), self.owner()?);
-        if owner.birth.is_some() {
+        if owner.id.is_some() {
             return Ok(owner);
         }
-        while owner.birth.is_none() && began.elapsed() < BIRTH_WAIT {
+        while owner.id.is_none() && began.elapsed() < ID_WAIT {
             let _ = self.client.coordinator("ottla-backup");
-            std::thread::sleep(BIRTH_POLL);
+            std::thread::sleep(ID_POLL);
             owner = self.owner()?;
         }
         // The new coordinators need a moment.
@@ -98,6 +98,28 @@ impl Repository {
             self.store.place()
         )
         .into())
+    }
+
+    /// The reason why a restore of the newest backup would leave out chosen topics of an earlier one, if there is one.
+    pub(super) fn hidden_topics(&self, is_chosen: impl Fn(&str) -> bool) -> Result<Option<String>> {
+        let mut ids = self.ids()?;
+        let Some(newest) = ids.pop().map(|id| self.read(&id)).transpose()?.filter(|newest| newest.is_partial) else {
+            return Ok(None);
+        };
+        let present: BTreeSet<&str> = newest.topics.iter().map(|saved| saved.topic.name.as_str()).collect();
+        for id in ids.iter().rev() {
+            let Some(earlier) = self.read_if_sound(id)? else { continue };
+            let names = earlier.topics.iter().map(|saved| saved.topic.name.as_str());
+            let hidden = some_of(names.filter(|name| is_chosen(name) && !present.contains(name)));
+            // A backup with the same choice lacks only topics that were deleted.
+            if !hidden.is_empty() && (newest.series().is_none() || earlier.series() != newest.series()) {
+                return Ok(Some(format!("the newest backup has only chosen topics, and backup {id} also has {hidden}")));
+            }
+            if !earlier.is_partial {
+                break;
+            }
+        }
+        Ok(None)
     }
 
     /// The reason why the newest backup may not be the one that the user wants, if there is one.
@@ -125,10 +147,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn without_a_birth_the_cluster_id_and_the_topics_decide() {
-        let owner = |cluster: &str, birth: Option<&str>, topics: &str| Owner {
+    fn without_an_id_the_cluster_id_and_the_topics_decide() {
+        let owner = |cluster: &str, id: Option<&str>, topics: &str| Owner {
             cluster: cluster.to_owned(),
-            birth: birth.map(str::to_owned),
+            id: id.map(str::to_owned),
             topic_ids: topics.split_whitespace().map(str::to_owned).collect(),
             is_partial: false,
         };

@@ -10,6 +10,7 @@
 //!
 //! Invariant: a manifest appears only after all its objects are durable. A command changes the place only while it has the lock.
 
+use super::deletion::Doomed;
 use super::lock::Lock;
 use super::manifest::Manifest;
 use crate::error::{Result, some_of};
@@ -19,7 +20,6 @@ use crate::progress::warn;
 use clap::Args;
 use ottla_store::{BACKUPS, KEYS, Listed, Place, SegmentObject, Store, StoreError, StoreSettings};
 use ottla_system::configuration::read_properties;
-use std::collections::BTreeSet;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -86,8 +86,8 @@ impl Listing {
         self.0.binary_search(&Listed { name: object.name(folder), length: object.length }).is_ok()
     }
 
-    pub(super) fn without(mut self, names: &BTreeSet<String>) -> Listing {
-        self.0.retain(|listed| !names.contains(&listed.name));
+    pub(super) fn without(mut self, doomed: &Doomed) -> Listing {
+        self.0.retain(|listed| !doomed.has(&listed.name));
         self
     }
 
@@ -111,13 +111,18 @@ impl Repository {
         Ok(Repository { lock: Some(lock), ..self })
     }
 
-    /// The release of a lock removes this folder if it is empty.
     fn make_folder(&self) -> Result<()> {
         if let Place::Folder(path) = self.store.place() {
             // Other users of the machine must read neither the records nor the credentials.
             let made = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(path.join(BACKUPS));
             made.and_then(|()| std::fs::File::open(path)?.sync_all())
                 .map_err(|why| format!("{} can't be written: {why}", path.display()))?;
+            // These files keep their folders, which a deletion needs, and which a full disk would refuse.
+            for name in ["locks", "deletions"].map(|folder| format!("{BACKUPS}/{folder}/folder.keep")) {
+                if !path.join(&name).exists() {
+                    let _ = self.store.put(&name, Vec::new());
+                }
+            }
         }
         Ok(())
     }

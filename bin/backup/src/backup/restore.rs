@@ -96,7 +96,7 @@ impl Restore {
         };
         let begun: BTreeSet<&str> = present.values().filter(is_chosen).filter_map(backup_of).collect();
         let doubt = match Vec::from_iter(ids.into_iter().filter(|id| begun.contains(id.as_str()))).as_slice() {
-            [] => repository.doubt()?,
+            [] => repository.doubt()?.or(repository.hidden_topics(|name| self.selection.has(name))?),
             [id] => return Ok(id.clone()),
             several => Some(format!("the cluster has unfinished restores of the backups {}", some_of(several))),
         };
@@ -154,15 +154,18 @@ impl Restore {
             let ways = "delete them, leave them out with --exclude-topic, or restore one with --topic NAME --as NEW";
             return Err(format!("a restore never overwrites a topic, and the cluster has {taken}; {ways}").into());
         }
+        let queries = cluster.queries()?;
         cluster.add_acls(
             &manifest.acls.iter().map(acl_of).collect::<Option<_>>().ok_or("the backup has an ACL of an unknown kind")?,
         )?;
         cluster.add_settings(&manifest.settings)?;
         let prepare = |cluster: &mut Cluster, topic: &Topic| {
-            let copy = present
-                .get(&topic.name)
-                .cloned()
-                .map_or_else(|| cluster.create_copy(topic, &origin(topic), self.replication), Ok)?;
+            if let Some(copy) = present.get(&topic.name) {
+                queries.check(&copy.name, Some(&copy.id))?;
+                return cluster.align(topic, copy);
+            }
+            let copy = cluster.create_copy(topic, &origin(topic), self.replication)?;
+            queries.check_new(cluster, &copy)?;
             cluster.align(topic, &copy)
         };
         self.threads.map(topics, || Cluster::target(&self.reach), prepare).map(drop)
