@@ -107,6 +107,7 @@ mod tests {
             "walk",
             "run --seeds",
             "run --seeds many",
+            "run --seeds 0",
             "run --seed 5",
             "run --workers 0",
             "run --with registry --plan a.plan",

@@ -49,6 +49,9 @@ pub fn parse(words: &mut Words) -> Result<Job, String> {
         failures_max: if words.flag("--keep-going") { usize::MAX } else { 10 },
         is_madsim: words.flag("--madsim"),
     };
+    if campaign.seeds == 0 {
+        return Err("--seeds needs at least 1, because a run without seeds checks nothing".into());
+    }
     let kind = words.value("--with", "a kind of client")?;
     if kind.is_some() && source.file.is_some() {
         return Err("--with chooses among ordinary seeds, so it takes no --plan".into());
