@@ -111,7 +111,7 @@ fn check_new_input(job: &Job, at: &TopicPartition, of_group: &Positions) -> Resu
     if of_group.get(at).is_some_and(|committed| committed.offset > 0) {
         let group = &job.settings.name;
         return Err(Interruption::Fatal(format!(
-            "{why}; drop the query and create it again, or delete group {group} to read them all"
+            "{why}; drop the query and create it again, or delete group {group} with --force to read them all"
         )));
     }
     Ok(())
