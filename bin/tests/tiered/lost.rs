@@ -209,6 +209,7 @@ fn a_gap_hides_aborted_records_and_a_second_run_goes_on() {
     assert_eq!(short("skips"), "3:plain 4:committed");
     has(&place.run(Some(&new), "recover --topic orders", 1), &["is damaged", "offsets 1 to 2", "refuses producers"]);
     has(&place.run(Some(&new), "orphans", 0), &["in use no"]);
+    has(&new.sentence(&["backup", "create", "--to", place.0.to_str().unwrap()], 1), &["orders is not finished"]);
     flip(&object(&segments[1]), 100);
     place.run(Some(&new), "recover --topic orders", 0);
     assert_eq!(short("orders"), "1:plain 3:plain 4:committed");

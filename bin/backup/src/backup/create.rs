@@ -140,10 +140,11 @@ impl Create {
     fn topics(&self, cluster: &mut Cluster) -> Result<Vec<Topic>> {
         let (topics, importing): (Vec<_>, Vec<_>) =
             cluster.topics(&self.selection)?.into_values().partition(|topic| topic.import().is_none());
-        let restoring = importing.iter().filter(|topic| super::restore::backup_of(topic).is_some());
+        let is_recovering = |topic: &Topic| topic.import().is_some_and(|origin| origin.starts_with("tiered "));
+        let restoring = importing.iter().filter(|topic| super::restore::backup_of(topic).is_some() || is_recovering(topic));
         let restoring = some_of(restoring.map(|topic| &topic.name));
         if !restoring.is_empty() {
-            let ways = "run the restore again, delete these topics, or leave them out with --exclude-topic";
+            let ways = "run the restore or the recovery again, delete these topics, or leave them out with --exclude-topic";
             return Err(format!("the restore of {restoring} is not finished; {ways}").into());
         }
         importing
