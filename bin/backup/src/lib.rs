@@ -6,7 +6,7 @@
 //! | `backup` | from a cluster into a folder or a bucket, and back |
 //! | `adopt` | from a running Kafka into Ottla |
 //! | `tiered` | `ottla tiered`: from the objects of tiered storage into a new cluster |
-//! | `target`, `import` | creates and opens the topics of an import; writes their batches |
+//! | `target`, `import`, `origin` | creates and opens the topics of an import; writes their batches; names their sources |
 //! | `topics`, `groups`, `access`, `letters` | reads and writes all that is no record |
 //! | `cluster`, `fetch` | finds leaders, and reads whole batches |
 //! | `parallel`, `progress`, `error`, `limits` | threads, messages and bounds |
@@ -23,6 +23,7 @@ mod groups;
 mod import;
 mod letters;
 mod limits;
+mod origin;
 mod parallel;
 mod progress;
 mod target;

@@ -2,6 +2,7 @@
 
 use crate::cluster::Cluster;
 use crate::error::{Error, Result, some_of};
+use crate::origin::Origin;
 use crate::parallel::Threads;
 use crate::progress::warn;
 use crate::topics::{Selection, Topic};
@@ -60,13 +61,12 @@ pub(super) struct Survey {
 
 /// The id of the original and the source's address, if the topic is being adopted.
 pub(super) fn origin(copy: &Topic) -> Option<(&str, &str)> {
-    let mut words = copy.import()?.strip_prefix("adopt ")?.split(' ');
-    words.next().zip(words.next())
+    if let Origin::Adoption { original, source, .. } = copy.origin()? { Some((original, source)) } else { None }
 }
 
 /// Whether the copy has asked for the id of its original. Those of earlier releases have not.
 pub(super) fn keeps_id(copy: &Topic) -> bool {
-    copy.import().is_some_and(|origin| origin.contains(" id="))
+    matches!(copy.origin(), Some(Origin::Adoption { keeps_id: true, .. }))
 }
 
 /// The ids of these topics by their names.
@@ -92,10 +92,9 @@ impl Options {
         Clusters { source: Cluster::new(source), target: Cluster::target(&self.reach) }
     }
 
-    /// The setting `ottla.import` for a copy of this topic. With `id=`, the copy gets the id of its original, unless Ottla has
-    /// had that id. Queries of `ottla sql` go on only in a topic with the same id.
+    /// The setting `ottla.import` for a copy of this topic.
     pub(super) fn origin_of(&self, original: &Topic) -> String {
-        format!("adopt {0} {1} id={0}", original.id, self.from.join(","))
+        Origin::Adoption { original: &original.id, source: &self.from.join(","), keeps_id: true }.to_string()
     }
 
     /// Takes the source's address from the copies, unless the user has named it.

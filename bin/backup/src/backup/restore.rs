@@ -10,6 +10,7 @@ use crate::access::acl_of;
 use crate::cluster::Cluster;
 use crate::error::{Result, some_of};
 use crate::groups::{ActiveGroups, keep_topics};
+use crate::origin::Origin;
 use crate::parallel::Threads;
 use crate::progress::{Progress, size, warn};
 use crate::target::{Replication, portable};
@@ -92,7 +93,7 @@ impl Restore {
         let (present, ids) = (cluster.topics(&Selection::default())?, repository.ids()?);
         let is_chosen = |topic: &&Topic| match &self.new_name {
             Some(name) => *name == topic.name,
-            None => self.selection.has(&topic.name) && topic.import().is_some_and(|origin| origin.contains(" id=")),
+            None => self.selection.has(&topic.name) && matches!(topic.origin(), Some(Origin::Backup { keeps_id: true, .. })),
         };
         let begun: BTreeSet<&str> = present.values().filter(is_chosen).filter_map(backup_of).collect();
         let doubt = match Vec::from_iter(ids.into_iter().filter(|id| begun.contains(id.as_str()))).as_slice() {
@@ -143,10 +144,8 @@ impl Restore {
 
     /// Creates the topics, after the ACLs that protect them and the settings that they inherit.
     fn prepare(&self, cluster: &mut Cluster, id: &str, manifest: &Manifest, topics: &[Topic]) -> Result<()> {
-        // With `id=`, a new cluster gives the topic its old id. Queries of `ottla sql` would otherwise read it again.
-        let word = if self.new_name.is_some() { "of" } else { "id" };
-        let (present, origin) =
-            (cluster.topics(&Selection::default())?, |topic: &Topic| format!("backup {id} {word}={}", topic.id));
+        let (present, keeps_id) = (cluster.topics(&Selection::default())?, self.new_name.is_none());
+        let origin = |topic: &Topic| Origin::Backup { backup: id, original: &topic.id, keeps_id }.to_string();
         let taken = topics.iter().filter_map(|topic| present.get(&topic.name).filter(|own| own.import() != Some(&origin(topic))));
         let taken =
             some_of(taken.map(|own| own.import().map_or(own.name.clone(), |from| format!("{} (unfinished: {from})", own.name))));
@@ -236,7 +235,7 @@ impl Restore {
 
 /// The id of the backup, if the topic is being restored.
 pub(super) fn backup_of(topic: &Topic) -> Option<&str> {
-    topic.import()?.strip_prefix("backup ")?.split(' ').next()
+    if let Origin::Backup { backup, .. } = topic.origin()? { Some(backup) } else { None }
 }
 
 fn warn_of_retention(topic: &Topic, backup_ms: i64) {

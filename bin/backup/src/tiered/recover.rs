@@ -188,7 +188,9 @@ impl Recover {
         let copy = match present {
             None => {
                 let replicas = REPLICAS.min(cluster.retry(Cluster::brokers)?.len());
-                cluster.create_copy(&Topic { replicas, ..topic.clone() }, &origin, Replication::of(self.replication_factor))?
+                let (queries, replication) = (cluster.queries()?, Replication::of(self.replication_factor));
+                let copy = cluster.create_copy(&Topic { replicas, ..topic.clone() }, &origin, replication)?;
+                queries.check_new(cluster, &copy).map(|()| copy)?
             }
             Some(own) if own.import() == Some(&origin) && own.partitions > topic.partitions => {
                 return Err(format!("an earlier run has created {0} partitions; add --partitions {0}", own.partitions).into());

@@ -1,0 +1,63 @@
+//! [`Origin`]: the value of the setting `ottla.import` during a restore or an adoption.
+//!
+//! ```text
+//! backup <backup's id> id=<original's id>                   a restore under the old name
+//! backup <backup's id> of=<original's id>                   a restore with --as
+//! adopt <original's id> <addresses> id=<original's id>      an adoption; earlier releases left the last word out
+//! ```
+//!
+//! With `id=`, the cluster gives the copy the id of its original, unless it has had that id. SQL queries go on only in such a copy.
+
+use crate::topics::Topic;
+use std::fmt;
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Origin<'a> {
+    Backup { backup: &'a str, original: &'a str, keeps_id: bool },
+    Adoption { original: &'a str, source: &'a str, keeps_id: bool },
+}
+
+impl Origin<'_> {
+    fn parse(text: &str) -> Option<Origin<'_>> {
+        match text.split(' ').collect::<Vec<_>>()[..] {
+            ["backup", backup, last] => {
+                last.split_once('=').map(|(word, original)| Origin::Backup { backup, original, keeps_id: word == "id" })
+            }
+            ["adopt", original, source, ref rest @ ..] => Some(Origin::Adoption { original, source, keeps_id: !rest.is_empty() }),
+            _ => None,
+        }
+    }
+}
+
+impl fmt::Display for Origin<'_> {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match *self {
+            Origin::Backup { backup, original, keeps_id } => {
+                write!(out, "backup {backup} {}={original}", if keeps_id { "id" } else { "of" })
+            }
+            Origin::Adoption { original, source, keeps_id: true } => write!(out, "adopt {original} {source} id={original}"),
+            Origin::Adoption { original, source, keeps_id: false } => write!(out, "adopt {original} {source}"),
+        }
+    }
+}
+
+impl Topic {
+    /// `None` unless the topic is being restored or adopted.
+    pub(crate) fn origin(&self) -> Option<Origin<'_>> {
+        Origin::parse(self.import()?)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_stored_form_is_read_and_written_back() {
+        for text in ["backup 1-2 id=A", "backup 1-2 of=A", "adopt A h:1,i:2 id=A", "adopt A h:1"] {
+            assert_eq!(Origin::parse(text).unwrap().to_string(), text);
+        }
+        assert_eq!(Origin::parse("backup 7 of=A"), Some(Origin::Backup { backup: "7", original: "A", keeps_id: false }));
+        assert_eq!(Origin::parse("by hand"), None);
+    }
+}
