@@ -189,6 +189,7 @@ impl Recover {
             None => {
                 let replicas = REPLICAS.min(cluster.retry(Cluster::brokers)?.len());
                 let (queries, replication) = (cluster.queries()?, Replication::of(self.replication_factor));
+                queries.check(&topic.name, Some(&topic.id))?;
                 let copy = cluster.create_copy(&Topic { replicas, ..topic.clone() }, &origin, replication)?;
                 queries.check_new(cluster, &copy).map(|()| copy)?
             }
