@@ -123,6 +123,30 @@ fn a_slower_partition_opens_the_windows_that_no_other_has_had() {
 }
 
 #[test]
+fn a_window_that_has_moved_stays_open_when_its_former_partition_passes_it() {
+    for mut world in WINDOWS.into_iter().flat_map(|window| both(window, "EMIT FINAL")) {
+        let records = ["0 a @1", "1 a @2", "0 z @9000", "2 a @3", "1 z @9000", "2 z @9000"];
+        assert_eq!(counts(&mut world, &records), (vec!["3".into()], 0));
+    }
+}
+
+#[test]
+fn a_closed_session_makes_rows_late_up_to_a_gap_from_both_its_bounds() {
+    for (time, late) in [(8999, 0), (9000, 1), (13_000, 1), (13_001, 0)] {
+        let [mut world, _] = both(WINDOWS[2], "EMIT FINAL");
+        let records = ["0 a @10000", "0 a @11000", "0 a @12000", "0 z @90000", &format!("1 a @{time}")];
+        assert_eq!(counts(&mut world, &records), (vec!["3".into()], late), "{time}");
+    }
+}
+
+#[test]
+fn the_trace_of_a_session_stays_for_a_gap_after_all_partitions_have_passed_it() {
+    let [mut world, _] = both(WINDOWS[2], "EMIT FINAL");
+    let records = ["0 a @10000", "0 z @90000", "1 z @12000", "2 z @12000", "2 z @12000", "2 z @12000", "1 a @11000"];
+    assert_eq!(counts(&mut world, &records), (vec!["1".into()], 1));
+}
+
+#[test]
 fn a_full_trace_gives_up_its_oldest_pauses_and_none_of_its_windows() {
     for window in WINDOWS {
         let [mut world, _] = both(window, "EMIT FINAL");
