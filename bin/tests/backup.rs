@@ -344,7 +344,7 @@ fn a_backup_that_excludes_a_topic_is_not_taken_for_a_whole_one() {
     let (place, _) = (place(&broker), create_two(&broker));
     broker.print(&["backup", "create", "--to", &place, "--exclude-topic", "orders"]);
     assert!(broker.sentence(&restore(&place, ""), 1).contains("also has orders; choose one with --backup"));
-    assert!(broker.sentence(&restore(&place, "--exclude-topic orders"), 0).contains("has only chosen topics"));
+    assert!(broker.sentence(&restore(&place, "--exclude-topic orders"), 1).contains("has no topic to restore"));
     assert!(broker.sentence(&["backup", "create", "--to", &place], 0).contains("This run wrote 0 bytes"));
 }
 

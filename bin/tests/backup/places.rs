@@ -136,3 +136,25 @@ fn an_unreadable_batch_costs_a_backup_only_its_records() {
     broker.print(&restore(&place, "--topic orders --as whole"));
     assert_eq!(values(&broker, "whole").len(), 4);
 }
+
+#[test]
+fn a_cluster_with_one_restored_topic_does_not_hide_the_backup_of_an_earlier_release() {
+    let mut broker = start("backup-ownerless");
+    produce(&broker, "orders bills", "1\n");
+    let (place, id, data) = (place(&broker), create(&broker), broker.folder.join("data"));
+    // An earlier release wrote the same manifest without its owner.
+    let path = broker.folder.join("place/backups/manifests").join(id);
+    let mut manifest: serde_json::Value =
+        serde_json::from_str(std::fs::read_to_string(&path).unwrap().split_once('\n').unwrap().1).unwrap();
+    manifest.as_object_mut().unwrap().remove("owner").unwrap();
+    let body = manifest.to_string();
+    let bit = |crc: u64, _| (crc >> 1) ^ ((crc & 1) * 0x9A6C_9329_AC4B_C9B5);
+    let crc = !body.bytes().fold(u64::MAX, |crc, byte| (0..8).fold(crc ^ u64::from(byte), bit));
+    std::fs::write(path, format!("ottla-backup 1 {crc:016x}\n{body}")).unwrap();
+    broker.restart_after(|_| std::fs::remove_dir_all(&data).unwrap());
+    broker.print(&restore(&place, "--topic orders"));
+    refuses(&broker, &["backup", "create", "--to", &place], "backups of another cluster");
+    refuses(&broker, &restore(&place, "--exclude-topic orders,bills"), "has no topic to restore");
+    broker.print(&restore(&place, "--exclude-topic orders"));
+    create(&broker);
+}

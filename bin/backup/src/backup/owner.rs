@@ -22,15 +22,19 @@ const ID_POLL: Duration = Duration::from_millis(50);
 pub(super) struct Owner {
     pub cluster: String,
     pub id: Option<String>,
+    /// The topics of all these backups, and those of the newest one.
     topic_ids: BTreeSet<String>,
+    newest_ids: BTreeSet<String>,
+    is_running: bool,
     /// Whether it has had further topics.
     is_partial: bool,
 }
 
 impl Owner {
     pub(super) fn of(manifest: &Manifest) -> Owner {
-        let topic_ids = manifest.topics.iter().map(|saved| saved.topic.id.clone()).collect();
-        Owner { cluster: manifest.cluster.clone(), id: manifest.owner.clone(), topic_ids, is_partial: manifest.is_partial }
+        let topic_ids: BTreeSet<_> = manifest.topics.iter().map(|saved| saved.topic.id.clone()).collect();
+        let (cluster, id, is_partial) = (manifest.cluster.clone(), manifest.owner.clone(), manifest.is_partial);
+        Owner { cluster, id, newest_ids: topic_ids.clone(), topic_ids, is_running: false, is_partial }
     }
 
     /// Whether `later` is the same cluster.
@@ -39,7 +43,10 @@ impl Owner {
             return own == other;
         }
         let shares_topics = later.is_partial || self.topic_ids.is_empty() || !self.topic_ids.is_disjoint(&later.topic_ids);
-        self.cluster == later.cluster && shares_topics && (self.id.is_none() || later.id.is_some())
+        // A new cluster into which only some topics were restored shares those, too.
+        let is_new_release = later.is_running || later.id.is_some();
+        let lacks_topics = is_new_release && !later.is_partial && !self.newest_ids.is_subset(&later.topic_ids);
+        self.cluster == later.cluster && shares_topics && !lacks_topics && (self.id.is_none() || later.id.is_some())
     }
 
     /// Adds a later backup. Returns whether it is of the same cluster; if not, that cluster is the owner from now on.
@@ -61,7 +68,8 @@ impl Cluster {
             cluster: metadata.cluster_id.as_deref().unwrap_or_default().to_owned(),
             id: id.map(|topic| topic.topic_id.to_string()),
             topic_ids: metadata.topics.iter().map(|topic| topic.topic_id.to_string()).collect(),
-            is_partial: false,
+            is_running: true,
+            ..Owner::default()
         })
     }
 
@@ -94,7 +102,8 @@ impl Repository {
         }
         Err(format!(
             "{} has the backups of another cluster, or of this one before it lost its data, and a new backup would hide them; choose \
-             another place, or add --take-over if this cluster has replaced that one",
+             another place, or add --take-over if this cluster has replaced that one. A backup of an earlier \
+             release counts as another cluster's if one of its topics is gone",
             self.store.place()
         )
         .into())
@@ -152,10 +161,12 @@ mod tests {
             cluster: cluster.to_owned(),
             id: id.map(str::to_owned),
             topic_ids: topics.split_whitespace().map(str::to_owned).collect(),
-            is_partial: false,
+            newest_ids: topics.split_whitespace().map(str::to_owned).collect(),
+            ..Owner::default()
         };
         let (old, new) = (owner("c", None, "a b"), owner("c", Some("1"), "a b"));
-        assert!(old.continues_as(&owner("c", Some("1"), "b x")) && new.continues_as(&owner("d", Some("1"), "")));
+        assert!(old.continues_as(&owner("c", Some("1"), "a b x")) && new.continues_as(&owner("d", Some("1"), "")));
+        assert!(old.continues_as(&owner("c", None, "b x")) && !old.continues_as(&owner("c", Some("2"), "b x")));
         assert!(old.continues_as(&Owner { is_partial: true, ..owner("c", None, "x") }));
         for other in [owner("c", None, ""), owner("c", Some("2"), "x"), owner("d", None, "a b")] {
             assert!(!old.continues_as(&other) && !new.continues_as(&other), "{other:?}");

@@ -58,6 +58,11 @@ impl Restore {
         cluster.require_super_user()?;
         let id = if self.backup.is_some() { id } else { self.default_backup(&repository, cluster, id)? };
         let mut manifest = self.select(repository.read(&id)?)?;
+        // A whole backup of a cluster without topics can still have its users and ACLs.
+        let has_access = !manifest.users.is_empty() || !manifest.acls.is_empty() || !manifest.quotas.is_empty();
+        if manifest.topics.is_empty() && (manifest.is_partial || !self.selection.exclude_topic.is_empty() || !has_access) {
+            return Err(format!("backup {id} has no topic to restore; `ottla backup list` shows the other backups").into());
+        }
         self.allow(&manifest.gaps())?;
         if !self.skip_damage {
             repository.require_objects(&manifest).map_err(|error| format!("{error}; {WAYS_AROUND_DAMAGE}"))?;
