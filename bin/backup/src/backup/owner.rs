@@ -44,16 +44,20 @@ impl Owner {
         }
         let shares_topics = later.is_partial || self.topic_ids.is_empty() || !self.topic_ids.is_disjoint(&later.topic_ids);
         // A new cluster into which only some topics were restored shares those, too.
-        let is_new_release = later.is_running || later.id.is_some();
-        let lacks_topics = is_new_release && !later.is_partial && !self.newest_ids.is_subset(&later.topic_ids);
-        self.cluster == later.cluster && shares_topics && !lacks_topics && (self.id.is_none() || later.id.is_some())
+        let is_strict = later.is_running || later.id.is_some() || self.id.is_some();
+        let lacks_topics = is_strict && !later.is_partial && !self.newest_ids.is_subset(&later.topic_ids);
+        self.cluster == later.cluster && shares_topics && !lacks_topics && (self.id.is_none() || !later.is_running)
     }
 
     /// Adds a later backup. Returns whether it is of the same cluster; if not, that cluster is the owner from now on.
     fn add(owner: &mut Option<Owner>, manifest: &Manifest) -> bool {
         let mut later = Owner::of(manifest);
         let is_same = owner.as_ref().is_none_or(|earlier| earlier.continues_as(&later));
-        later.topic_ids.extend(owner.take().filter(|_| is_same).into_iter().flat_map(|earlier| earlier.topic_ids));
+        if let Some(earlier) = owner.take().filter(|_| is_same) {
+            later.topic_ids.extend(earlier.topic_ids);
+            // A command of an earlier release may have made this backup.
+            later.id = later.id.or(earlier.id);
+        }
         *owner = Some(later);
         is_same
     }
@@ -171,6 +175,15 @@ mod tests {
         for other in [owner("c", None, ""), owner("c", Some("2"), "x"), owner("d", None, "a b")] {
             assert!(!old.continues_as(&other) && !new.continues_as(&other), "{other:?}");
         }
-        assert!(!new.continues_as(&owner("c", Some("2"), "a b")) && !new.continues_as(&old));
+        assert!(!new.continues_as(&owner("c", Some("2"), "a b")) && new.continues_as(&old));
+        assert!(!new.continues_as(&Owner { is_running: true, ..old }) && !new.continues_as(&owner("c", None, "a")));
+    }
+
+    #[test]
+    fn a_backup_of_an_earlier_release_leaves_the_owner_as_it_is() {
+        let of = |id: Option<&str>| Manifest { cluster: "c".to_owned(), owner: id.map(str::to_owned), ..Manifest::default() };
+        let mut owner = None;
+        let same = [Some("1"), None, Some("1"), None, Some("2")].map(|id| Owner::add(&mut owner, &of(id)));
+        assert_eq!(same, [true, true, true, true, false]);
     }
 }
