@@ -163,8 +163,13 @@ fn a_finish_that_succeeds_has_left_nothing_behind() {
     refuse(&["adopt verify", FINISH], "not being adopted: bills");
     drop(follow(&source, &target, 3));
     target.print(&words(&format!("{FINISH} --topic bills")));
-    produce(&source, "bills", "2\n");
-    refuse(&[FINISH], "further records in partition 0 of topic bills");
+    produce(&target, "bills", "moved\n");
+    target.print(&words("adopt verify"));
+    // After the first of these records, both clusters have the same end.
+    for straggler in ["2\n", "3\n"] {
+        produce(&source, "bills", straggler);
+        refuse(&["adopt verify", FINISH], "further records in partition 0 of topic bills");
+    }
     connect(&source).delete_topic("bills").unwrap();
 
     // The open transaction keeps the command from finishing if a slow machine makes its change too late.

@@ -7,6 +7,7 @@ use crate::parallel::Threads;
 use crate::progress::warn;
 use crate::topics::{Selection, Topic};
 use ottla_client::{Client, ClientFile, LATEST, Retries, TopicPartition};
+use ottla_core::protocol::ErrorCode;
 use ottla_tools::cli::{Reach, host_and_port, print_notice};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -161,12 +162,33 @@ impl Clusters {
             let shared: Vec<_> = partitions.iter().filter(|at| known.contains_key(at)).cloned().collect();
             Ok((it.source.offsets(&partitions, LATEST)?, it.target.offsets(&shared, LATEST)?))
         })?;
-        let grown = some_of(partitions.iter().filter(|at| originals[*at] > copies.get(*at).copied().unwrap_or(0)));
+        let mut grown = Vec::new();
+        for (at, end) in &originals {
+            // Clients of Ottla may have moved the end of the copy just as far.
+            if *end > copies.get(at).copied().unwrap_or(0) || (*end > 0 && self.retry(|it| it.differ_at(at, end - 1))?) {
+                grown.push(at);
+            }
+        }
+        let grown = some_of(grown);
         if grown.is_empty() {
             return Ok(());
         }
         let remedy = "move those records yourself, and leave the topic out with --exclude-topic";
         Err(format!("the source has further records in {grown}, which is open in Ottla already; {remedy}").into())
+    }
+
+    /// Whether the clusters have different batches at this offset. One that retention or compaction has touched proves nothing.
+    fn differ_at(&mut self, at: &TopicPartition, offset: i64) -> Result<bool> {
+        let untouched = |cluster: &mut Cluster| match cluster.fetch_one(at, offset, 1) {
+            Err(error) if error.is(ErrorCode::OffsetOutOfRange) => Ok(None),
+            fetched => fetched.map(|it| {
+                let header = it.batches.first().map(|batch| &batch.header).filter(|header| header.base_offset.0 <= offset);
+                let header =
+                    header.filter(|header| header.offset_end().0 - header.base_offset.0 == i64::from(header.record_count));
+                header.map(|header| (header.base_offset, header.crc))
+            }),
+        };
+        Ok(untouched(&mut self.source)?.zip(untouched(&mut self.target)?).is_some_and(|(original, copy)| original != copy))
     }
 
     /// As [`Cluster::retry`].
