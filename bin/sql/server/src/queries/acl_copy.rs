@@ -232,8 +232,8 @@ mod tests {
         let [foreign, own] = ["bob", "ann"].map(|user| copy(&[(Permission::Allow, user, "*")], &["ann"]));
         for grant in [Grant::Acls, Grant::NoAcl, Grant::Other] {
             let basis = Some(Basis { grant, is_scram: true });
-            let claim =
-                Claim { author: "ann".into(), basis, rights: vec![(Operation::Write, "out".into())] }.to_read("pay".into());
+            let claim = Claim { author: "ann".into(), basis, rights: vec![(Operation::Write, "out".into())] }
+                .to_use(Operation::Read, "pay".into());
             assert_eq!(decide(&own, &claim), Verdict::Allowed);
             for copy in [&foreign, &copy(&[], &["ann"])] {
                 assert_eq!(decide(copy, &claim), claim.unknown("it waits for that user to log in."), "{grant:?}");
