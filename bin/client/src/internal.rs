@@ -101,6 +101,12 @@ const GROUPS: &[Internal] = &[
         warning: "A move forward makes the query skip records, and other changes make its lag wrong. TERMINATE ends the query and deletes this group",
         needs: &[],
     },
+    Internal {
+        pattern: "_ottla-backup-*",
+        content: "the time of a job's last good backup",
+        warning: "Without it, no metric tells the age of that backup. Delete it only after you have retired the job",
+        needs: &[],
+    },
 ];
 
 const TRANSACTIONAL_IDS: &[Internal] = &[Internal {

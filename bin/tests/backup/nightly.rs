@@ -24,7 +24,7 @@ pub(super) fn reported(metrics: &str) -> i64 {
     let mut time = None;
     wait_until("the metric", || {
         let page = get(metrics, "/metrics").1;
-        assert!(!page.contains("consumergroup=\"ottla-backup"), "a job has no lag");
+        assert!(!page.contains("consumergroup=\"_ottla-backup"), "a job has no lag");
         time =
             page.lines().find_map(|line| line.strip_prefix("ottla_backup_timestamp_seconds{backup=\"nightly\"} ")?.parse().ok());
         time.is_some()
@@ -78,6 +78,7 @@ fn the_time_of_a_job_is_a_metric_that_survives_a_restart() {
     let moment = std::time::UNIX_EPOCH + std::time::Duration::from_secs(time.unsigned_abs());
     assert!(id.starts_with(&ottla_system::datetime::format(moment, "yyyyMMdd-HHmmss")), "{id} {time}");
     broker.sentence(&line(&place, "--job nightly --topic missing"), 1);
+    assert!(broker.sentence(&words("group delete _ottla-backup-nightly"), 1).contains("is internal"));
     broker.restart();
     assert_eq!(reported(&metrics), time);
     assert!(broker.sentence(&line(&place, "--job a/b"), 2).contains("1 to 64 letters"));

@@ -41,7 +41,7 @@ const CREATIONS: [&str; 9] = [
 
 /// Files and folders with such calls, each with the source of its names.
 pub const CREATORS: &[(&str, &str)] = &[
-    ("bin/backup/src/backup/job.rs", "the user's `--job`. The user may delete the group"),
+    ("bin/backup/src/backup/job.rs", "the user's `--job`, after `_ottla-backup-`"),
     ("bin/backup/src/target.rs", "the copied cluster"),
     ("bin/client/", "the caller"),
     ("bin/sql/runtime/src/", "the query's name, from `Settings::internal_name`"),

@@ -1,6 +1,6 @@
 //! [`Job`]: the option `--job`, which leaves the time of a job's last good backup in the cluster.
 //!
-//! The time, in seconds since 1970, is the offset of the group `ottla-backup-<name>` in partition 0 of `__consumer_offsets`. So it is
+//! The time, in seconds since 1970, is the offset of the group `_ottla-backup-<name>` in partition 0 of `__consumer_offsets`. So it is
 //! replicated, and survives restarts. No backup or adoption copies it, because none has that topic. The group's coordinator reports it as
 //! `ottla_backup_timestamp_seconds` (see `bin/web/src/metrics/page.rs`).
 
@@ -37,7 +37,7 @@ impl Job {
     }
 
     fn group(&self) -> Option<String> {
-        self.job.as_ref().map(|name| format!("ottla-backup-{name}"))
+        self.job.as_ref().map(|name| format!("_ottla-backup-{name}"))
     }
 }
 

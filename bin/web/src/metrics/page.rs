@@ -275,7 +275,7 @@ fn groups(groups: &[GroupMetrics], page: &mut Exposition) {
 
 /// The name of the job, if this offset is the time that `ottla backup create --job` has stored.
 fn backup_job(group: &GroupMetrics) -> Option<&str> {
-    group.group.strip_prefix("ottla-backup-").filter(|_| group.topic == CONSUMER_OFFSETS)
+    group.group.strip_prefix("_ottla-backup-").filter(|_| group.topic == CONSUMER_OFFSETS)
 }
 
 fn backups(groups: &[GroupMetrics], page: &mut Exposition) {
