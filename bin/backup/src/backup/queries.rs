@@ -41,7 +41,8 @@ impl Queries {
                 if let Some((partition, topic)) = key {
                     let key = (String::from_utf8_lossy(topic).into_owned(), changelog.name.clone(), *partition);
                     let position = record.value.and_then(|value| value.get(1..)?.split_first_chunk());
-                    match position.filter(|(_, offset)| offset.iter().any(|byte| *byte != 0)) {
+                    // Offset 0 counts too: the query may have read an earlier topic of this name.
+                    match position {
                         Some((id, _)) => self.0.insert(key, Uuid(u128::from_be_bytes(*id)).to_string()),
                         None => self.0.remove(&key),
                     };
