@@ -62,6 +62,11 @@ fn keep_deletes_only_old_backups_of_its_own_cluster_and_topics() {
     assert!(owners[0] == owners[1] && owners[1] != owners[2] && partial == [false, true, false], "{listed}");
     broker.print(&restore(&place, &format!("--backup {fourth}")));
     assert_eq!(committed_records(&broker, "orders", 0).len(), 2);
+
+    produce(&broker, "_ottla-sql-a-commands", "1\n");
+    ["new", "orders", "bills"].iter().for_each(|topic| drop(broker.print(&["topic", "delete", topic])));
+    let emptied = run(&broker, "--keep 1");
+    assert_eq!(ids(&broker), [&*fourth, &again, &other, &emptied], "internal topics replace no backup");
 }
 
 #[test]

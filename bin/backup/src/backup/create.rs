@@ -81,6 +81,8 @@ impl Create {
             time_ms,
             is_partial,
             selection: is_partial.then(|| self.choice()),
+            job: self.job.name().map(str::to_owned),
+            is_without_users: self.without_users,
             lacks: Vec::new(),
             is_full: false,
             topics: copier.finished(&topics, &cluster.away, &owner)?,

@@ -36,6 +36,10 @@ impl Job {
         Ok(cluster.client.persist(|client| client.commit(&group, Committer::OUTSIDE, &offsets))?)
     }
 
+    pub(super) fn name(&self) -> Option<&str> {
+        self.job.as_deref()
+    }
+
     fn group(&self) -> Option<String> {
         self.job.as_ref().map(|name| format!("_ottla-backup-{name}"))
     }

@@ -1,10 +1,9 @@
 //! [`Keep`]: the option `--keep`, which deletes old backups after a new one without gaps.
 //!
-//! A run deletes only backups of its own *series*: those of the same cluster with the same `--topic` and `--exclude-topic`. So two jobs
-//! can share a place, and an emptied cluster can't push out the backups of its predecessor.
+//! A run deletes only backups of its own *series*: those of the same owner with the same `--job`, `--without-users`, `--topic` and
+//! `--exclude-topic`. So two jobs can share a place, and an emptied cluster can't push out the backups of its predecessor.
 
 use super::manifest::Manifest;
-use super::owner::Owner;
 use super::repository::Repository;
 use crate::error::Result;
 use crate::progress::warn;
@@ -51,28 +50,28 @@ impl Keep {
         if self.keep.is_empty() {
             return Ok(());
         }
-        if newest.topics.is_empty() {
+        if !newest.has_ordinary_topics() {
             warn("--keep deletes nothing after a backup without topics".to_owned());
             return Ok(());
         }
-        let (listing, owner, mut series, mut others) = (repository.objects()?, Owner::of(newest), Vec::new(), 0);
+        let (listing, mut series, mut others) = (repository.objects()?, Vec::new(), 0);
         for id in repository.ids()?.into_iter().rev() {
             let Some(it) = repository.read_if_sound(&id)? else {
                 return Err(
                     format!("backup {id} may need any object; if it is damaged, delete it with `ottla backup delete`").into()
                 );
             };
-            if it.series() != newest.series() || !Owner::of(&it).continues_as(&owner) {
+            if !it.is_of_series(newest) {
                 others += 1;
                 continue;
             }
-            let is_good = !it.topics.is_empty()
+            let is_good = it.has_ordinary_topics()
                 && it.gaps().is_empty()
                 && it.objects().all(|(folder, object)| listing.has(&folder, &object));
             series.push(Candidate { id, age_ms: newest.time_ms.saturating_sub(it.time_ms), is_good, is_partial: it.is_partial });
         }
         if others > 0 {
-            eprintln!("--keep leaves {others} backup(s) of another cluster or of other topics alone.");
+            eprintln!("--keep leaves {others} backup(s) of another cluster, job, choice of topics or release alone.");
         }
         let expired = expired(&self.keep, series);
         if expired.is_empty() { Ok(()) } else { repository.delete(&expired) }
@@ -129,6 +128,20 @@ mod tests {
         assert_eq!(after("2", "0 1! 2! 3 4! 5"), "5 4!");
         assert_eq!(after("2", "-9 -8 0 1 2"), "2");
         assert_eq!(after("1,1h", "0~ 1~ 2! 3 4"), "4 2! 1~");
+    }
+
+    #[test]
+    fn a_series_has_one_known_owner_and_the_same_options() {
+        let own = Manifest { owner: Some("a".to_owned()), ..Manifest::default() };
+        assert!(own.is_of_series(&own));
+        let others = [
+            Manifest { owner: Some("b".to_owned()), ..own.clone() },
+            Manifest { job: Some("hourly".to_owned()), ..own.clone() },
+            Manifest { is_without_users: true, ..own.clone() },
+            Manifest::default(),
+        ];
+        assert!(others.iter().all(|other| !other.is_of_series(&own)));
+        assert!(!Manifest::default().is_of_series(&Manifest::default()));
     }
 
     #[test]

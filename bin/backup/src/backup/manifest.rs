@@ -39,6 +39,11 @@ pub(super) struct Manifest {
     /// The options that have chosen the topics of a partial backup. Earlier releases did not store them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub selection: Option<String>,
+    /// The value of `--job`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub job: Option<String>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_without_users: bool,
     /// A sentence for each gap that belongs to no partition of the backup.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub lacks: Vec<String>,
@@ -117,6 +122,18 @@ impl Manifest {
     /// The choice of topics: empty for all, and `None` if it is unknown.
     pub(super) fn series(&self) -> Option<&str> {
         if self.is_partial { self.selection.as_deref() } else { Some("") }
+    }
+
+    /// Whether the same cluster has made both backups, with the same options. That is unknown without an owner.
+    pub(super) fn is_of_series(&self, other: &Manifest) -> bool {
+        self.owner.is_some()
+            && (&self.owner, &self.job, self.is_without_users) == (&other.owner, &other.job, other.is_without_users)
+            && self.series() == other.series()
+    }
+
+    /// Whether it has a topic that is not internal.
+    pub(super) fn has_ordinary_topics(&self) -> bool {
+        self.topics.iter().any(|saved| ottla_client::internal::topic(&saved.topic.name).is_none())
     }
 
     /// All objects with their folders.

@@ -143,8 +143,8 @@ impl Repository {
             if !Owner::add(&mut owner, &manifest) {
                 doubt = Some(format!("has backups of several clusters: {id} is of another one than {earlier}"));
             }
-            is_emptied = manifest.topics.is_empty() && !manifest.is_partial;
-            if !manifest.topics.is_empty() {
+            is_emptied = !manifest.has_ordinary_topics() && !manifest.is_partial;
+            if manifest.has_ordinary_topics() {
                 with_topics = Some(id.clone());
             }
             earlier = id;
