@@ -309,7 +309,11 @@ fn only_recovered_and_abandoned_objects_of_the_named_cluster_are_deleted() {
     place.run(Some(&new), "orphans --delete", 2);
     has(&place.run(Some(&new), "orphans", 0), &["in use no", "partly recovered no", "not recovered no"]);
     delete(&new, &own, "--abandon again", 1);
+    // Records before the start of a copy may never have been recovered.
+    new.print(&words("topic delete-records again-old --partition 0 --before 1"));
+    has(&delete(&new, &lost, "--topic again", 1), &["1 topic(s) may be needed"]);
     assert!(before.iter().all(|(path, bytes)| fs::read(path).unwrap() == *bytes));
+    delete(&new, &lost, "--topic again --abandon again", 0);
     let left = || {
         let listed: Value = serde_json::from_str(&place.run(None, &format!("list --cluster {lost} --output json"), 0)).unwrap();
         let topics = listed["partitions"].as_array().unwrap().iter().map(|row| row["topic"].as_str().unwrap());
@@ -320,7 +324,7 @@ fn only_recovered_and_abandoned_objects_of_the_named_cluster_are_deleted() {
     delete(&new, &lost, "--topic waits --abandon waits", 0);
     assert_eq!(left(), "part");
     assert!(strangers.iter().all(|file| file.exists()));
-    assert_eq!(["again", "again-old", "back"].map(|topic| records(&new, topic)), ["0:c", "0:a 1:b", "0:a 1:b"]);
+    assert_eq!(["again", "again-old", "back"].map(|topic| records(&new, topic)), ["0:c", "1:b", "0:a 1:b"]);
     place.run(None, &format!("verify --cluster {own}"), 0);
 }
 

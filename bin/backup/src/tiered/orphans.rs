@@ -40,7 +40,7 @@ pub struct Orphans {
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum State {
-    /// A topic of the running cluster has all the records, and objects of its own.
+    /// A topic of the running cluster has all the records.
     Recovered,
     Abandoned,
     /// The running cluster reads the objects, or may do so.
@@ -49,6 +49,15 @@ enum State {
     Differs,
     /// The objects are of another cluster, or wait for their recovery.
     Unknown,
+}
+
+/// Whether a topic has the batches of an object.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Held {
+    Yes,
+    /// Some are before the start of its log. It may have deleted them, or never have had them.
+    Perhaps,
+    No,
 }
 
 /// The partitions of one generation of a topic.
@@ -161,31 +170,33 @@ impl<'a> Witness<'a> {
         if topic.setting("remote.storage.enable") != Some("true") {
             return Ok(true);
         }
-        self.all_steps(topic, logs, |step, is_held| matches!(step, Step::Batches(..)) && !is_held)
+        self.all_steps(topic, logs, |step, held| matches!(step, Step::Batches(..)) && held == Held::No)
     }
 
-    /// Whether the topic has the records of each object, or has deleted them. A damaged object may have records to salvage.
+    /// Whether the topic has the records of each object. A damaged object may have records to salvage.
     fn is_copied(&mut self, copy: &Topic, logs: &Generation<'_>) -> Result<bool> {
-        self.all_steps(copy, logs, |step, is_held| match step {
-            Step::Batches(..) => is_held,
+        self.all_steps(copy, logs, |step, held| match step {
+            Step::Batches(..) => held == Held::Yes,
             Step::Fault(_, fault) => matches!(fault, StoreError::Missing(_)),
             Step::Gap(_) => true,
             Step::LeftOut(..) => false,
         })
     }
 
-    /// `is_good` gets each step, and whether the topic has or had its batches.
-    fn all_steps(&mut self, topic: &Topic, logs: &Generation<'_>, is_good: impl Fn(&Step, bool) -> bool) -> Result<bool> {
+    /// `is_good` gets each step, and whether the topic has its batches.
+    fn all_steps(&mut self, topic: &Topic, logs: &Generation<'_>, is_good: impl Fn(&Step, Held) -> bool) -> Result<bool> {
         for (folder, segments) in logs {
             let at = TopicPartition::new(&topic.name.as_str().into(), folder.partition.unwrap_or(i32::MAX));
             let extent = if at.partition < topic.partitions { self.cluster.retry(|cluster| cluster.extent(&at))? } else { 0..0 };
             for step in Walk::new(segments, Some(self.store)) {
-                let (step, mut is_held) = (step?, false);
+                let (step, mut held) = (step?, Held::No);
                 if let Step::Batches(batches, _) = &step {
                     let deleted = batches.partition_point(|batch| batch.header.offset_end().0 <= extent.start);
-                    is_held = self.cluster.has_batches(&at, &extent, &batches[deleted..])?;
+                    if self.cluster.has_batches(&at, &extent, &batches[deleted..])? {
+                        held = if deleted == 0 { Held::Yes } else { Held::Perhaps };
+                    }
                 }
-                if !is_good(&step, is_held) {
+                if !is_good(&step, held) {
                     return Ok(false);
                 }
             }
