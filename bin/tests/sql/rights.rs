@@ -518,12 +518,12 @@ fn the_processing_log_tells_nothing_of_a_statement_that_its_reader_may_not_see()
     eventually(Some(7), || count(&ann, "query_id IS NOT NULL"));
     assert_eq!(count(&ann, "cause LIKE '%xsecret%'"), Some(4));
 
-    // The first three queries and the push query. The others have a filter before the failure, a second topic, or no offset.
-    let places = json!(vec![json!(["FAILED_EXPRESSION", "ann.in", 0, "WORD"]); 4]);
+    // The first two queries and the push query. The others have a filter, a second topic, or no offset.
+    let places = json!(vec![json!(["FAILED_EXPRESSION", "ann.in", 0, "WORD"]); 3]);
     for source in ["ksql_processing_log", "copy"] {
         bob.await_rows(&format!("SELECT kind, source_topic, source_offset, column_name FROM {source};"), places.clone());
     }
-    let printed = "PRINT '_ottla-sql-default_-processing-log' FROM BEGINNING LIMIT 4;";
+    let printed = "PRINT '_ottla-sql-default_-processing-log' FROM BEGINNING LIMIT 3;";
     for text in ["SELECT * FROM ksql_processing_log;", "SELECT * FROM copy;", printed] {
         let rows = bob.rows(text).to_string().to_lowercase();
         assert!(rows.contains("an expression has failed") && !rows.contains("secret") && !rows.contains("transient"), "{rows}");

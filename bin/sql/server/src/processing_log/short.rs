@@ -21,14 +21,14 @@ pub struct Short {
 }
 
 impl Short {
-    /// `None` without a record to find. Also behind a filter, whose condition the offsets would betray.
+    /// `None` without a record to find. Also in or behind a filter, whose condition the offsets would betray.
     pub fn of(plan: &Plan, incident: &Incident) -> Option<Short> {
         incident.place?;
         if is_about_record(incident) {
             return Some(Short { column: incident.column.clone() });
         }
         let last = plan.steps.iter().rposition(|step| step.operator.name() == incident.step)?;
-        if plan.steps[..last].iter().any(|step| matches!(step.operator, Operator::Filter { .. })) {
+        if plan.steps[..=last].iter().any(|step| matches!(step.operator, Operator::Filter { .. })) {
             return None;
         }
         let (step, named) = (&plan.steps[last], incident.column.as_deref().unwrap_or_default());
