@@ -63,6 +63,19 @@ fn no_copy_takes_the_name_of_a_deleted_topic_that_a_query_has_read() {
     wait_until("the deletion of the empty copy", || !has_taps());
     assert_eq!(count("copied"), 1);
 
+    // The query moves to an empty topic of that name, which replaces its positions.
+    let topics = broker.print(&words("topic list"));
+    let changelog = topics.split_whitespace().find(|word| word.ends_with("-changelog")).unwrap();
+    broker.print(&words("topic create taps --partitions 2"));
+    wait_until("two positions at 0", || {
+        let values = committed_records(&broker, changelog, 0).into_iter().map(|(.., value)| value);
+        let positions = values.rev().filter(|value| value.len() >= 25);
+        positions.take(2).filter(|value| value.ends_with(&"\0".repeat(8))).count() == 2
+    });
+    broker.print(&words("topic delete taps"));
+    assert!(broker.sentence(&restore, 1).contains(reason));
+    wait_until("the deletion of the empty copy", || !has_taps());
+
     server.api.run("DROP STREAM copied;");
     wait_until("the restore", || broker.tool(&restore).status.success());
     assert_eq!(count("taps"), 1);
