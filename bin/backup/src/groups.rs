@@ -6,6 +6,7 @@
 use crate::cluster::{Cluster, passing};
 use crate::error::{Result, some_of};
 use crate::progress::warn;
+use crate::topics::{Selection, Topic};
 use ottla_client::{Failure, LATEST, Target, TopicPartition};
 use ottla_core::api::SHARE_COUNTS;
 use ottla_core::controller::CONSUMER_OFFSETS;
@@ -13,7 +14,7 @@ use ottla_core::protocol::messages::{alter_share_group_offsets as alter_share, d
 use ottla_core::protocol::messages::{offset_commit, offset_fetch};
 use ottla_core::protocol::{ErrorCode, Text};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 const GROUPS_PER_REQUEST: usize = 200;
 /// A coordinator answers so if a group of this name has members, or is of another type.
@@ -46,6 +47,27 @@ impl Group {
         if offset >= 0 {
             self.offsets.entry(topic.to_owned()).or_default().insert(partition, (offset, metadata.to_owned()));
         }
+    }
+}
+
+/// Release 0.2 has no offset for a partition that is new to a share group. So that the group skips no job, it gets offset 0 in each
+/// partition above its first one that has none. Warns of these groups.
+pub(crate) fn begin_new_partitions<'a>(groups: &mut Groups, topics: impl Iterator<Item = &'a Topic> + Clone) {
+    let mut changed = BTreeSet::new();
+    for (id, group) in groups.iter_mut().filter(|(_, group)| group.is_share) {
+        for topic in topics.clone() {
+            let Some(offsets) = group.offsets.get_mut(&topic.name) else { continue };
+            for number in offsets.keys().next().copied().unwrap_or(i32::MAX)..topic.partitions {
+                offsets.entry(number).or_insert_with(|| {
+                    changed.insert(id);
+                    (0, String::new())
+                });
+            }
+        }
+    }
+    if !changed.is_empty() {
+        let changed = some_of(changed);
+        warn(format!("these share groups lack offsets of partitions that may be new, and begin those at their start: {changed}"));
     }
 }
 
@@ -130,6 +152,9 @@ impl Cluster {
             }
             others.chunks(GROUPS_PER_REQUEST).try_for_each(|ids| self.add_offsets(*broker, ids, pending, &mut groups))?;
             sharing.chunks(GROUPS_PER_REQUEST).try_for_each(|ids| self.add_share_offsets(*broker, ids, &mut groups))?;
+        }
+        if earlier.is_none() && groups.values().any(|group| group.is_share) && self.may_be_old()? {
+            begin_new_partitions(&mut groups, self.topics(&Selection::default())?.values());
         }
         // No broker lists the groups of a coordinator that is away or moves.
         let is_whole = coordinators.iter().all(|(at, leader)| brokers.contains(&leader.broker) || self.away.contains(at));

@@ -24,6 +24,21 @@ const NOBODY: &str = "5:other0:26:User:unknown-to-the-backup";
 const FINALIZE: &str = "Run `ottla cluster finalize`, and then this command again";
 
 impl Cluster {
+    /// The format level. Kafka has none. Retries.
+    fn level(&mut self) -> Result<Option<u16>> {
+        let request = ApiVersionsRequest {
+            client_software_name: "ottla".into(),
+            client_software_version: env!("CARGO_PKG_VERSION").into(),
+        };
+        let features = self.client.persist(|client| client.ask(Target::Any, &request))?.finalized_features;
+        Ok(features.iter().find(|it| it.name == *LEVEL_FEATURE).map(|it| it.max_version_level.unsigned_abs()))
+    }
+
+    /// Whether some brokers may be of release 0.2.
+    pub(crate) fn may_be_old(&mut self) -> Result<bool> {
+        Ok(self.level()?.is_some_and(|level| level < LETTER_USER_LEVEL))
+    }
+
     /// Fails if the cluster must be finalized before it takes an import of these topics, or these groups' dead letters.
     /// `needs_user` is that of [`Cluster::add_letters`].
     pub(crate) fn require_level(
@@ -32,12 +47,7 @@ impl Cluster {
         settings: impl FnOnce() -> Result<Vec<ResourceSettings>>,
         needs_user: bool,
     ) -> Result<()> {
-        let request = ApiVersionsRequest {
-            client_software_name: "ottla".into(),
-            client_software_version: env!("CARGO_PKG_VERSION").into(),
-        };
-        let features = self.client.persist(|client| client.ask(Target::Any, &request))?.finalized_features;
-        let level = features.iter().find(|it| it.name == *LEVEL_FEATURE).map_or(0, |it| it.max_version_level.unsigned_abs());
+        let level = self.level()?.unwrap_or(0);
         if level < REMOTE_LEVEL {
             return Err(format!("an import needs a newer format. {FINALIZE}").into());
         }

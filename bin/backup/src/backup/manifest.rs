@@ -12,14 +12,13 @@
 
 use crate::access::{AclRow, Quota, ResourceSettings, Users};
 use crate::error::Result;
-use crate::groups::Groups;
+use crate::groups::{Groups, begin_new_partitions};
 use crate::limits::MANIFEST_BYTES_MAX;
 use crate::topics::Topic;
 use bytes::Bytes;
 use ottla_client::TopicPartition;
 use ottla_store::{BACKUPS, SegmentObject, StoreError, checksum};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
 use std::ops::Range;
 
 const VERSION: u32 = 1;
@@ -137,23 +136,11 @@ impl Manifest {
         self.topics.iter().any(|saved| ottla_client::internal::topic(&saved.topic.name).is_none())
     }
 
-    /// Release 0.2 stored no offset for a partition that was new to a share group. So that it skips no job, the group gets the start of
-    /// each partition above its first one that has no offset. Returns these groups.
-    pub(super) fn begin_new_partitions(&mut self) -> BTreeSet<String> {
-        let mut changed = BTreeSet::new();
-        for (id, group) in self.groups.iter_mut().filter(|(_, group)| group.is_share && self.owner.is_none()) {
-            for saved in &self.topics {
-                let Some(offsets) = group.offsets.get_mut(&saved.topic.name) else { continue };
-                let first = offsets.keys().next().copied().unwrap_or(i32::MAX);
-                for (number, log) in (0..).zip(&saved.logs).filter(|(number, _)| *number > first) {
-                    offsets.entry(number).or_insert_with(|| {
-                        changed.insert(id.clone());
-                        (log.start, String::new())
-                    });
-                }
-            }
+    /// Gives the share groups of a backup by release 0.2 the offsets that they lack.
+    pub(super) fn begin_new_partitions(&mut self) {
+        if self.owner.is_none() {
+            begin_new_partitions(&mut self.groups, self.topics.iter().map(|saved| &saved.topic));
         }
-        changed
     }
 
     /// All objects with their folders.
@@ -235,15 +222,15 @@ mod tests {
     fn a_share_group_of_the_last_release_skips_no_job_of_a_new_partition() {
         let offsets_after = |is_share, owner: Option<&str>| {
             let mut manifest = Manifest::decode("m", VERSION_1.into()).unwrap();
-            manifest.topics[0].logs.push(SavedLog { start: 2, end: 4, ..SavedLog::default() });
+            manifest.topics[0].topic.partitions = 2;
             manifest.groups.get_mut("billing").unwrap().is_share = is_share;
             manifest.owner = owner.map(str::to_owned);
-            let changed = manifest.begin_new_partitions().len();
-            (changed, Vec::from_iter(manifest.groups["billing"].places().map(|(_, offset)| offset)))
+            manifest.begin_new_partitions();
+            Vec::from_iter(manifest.groups["billing"].places().map(|(_, offset)| offset))
         };
-        assert_eq!(offsets_after(true, None), (1, vec![6, 2]));
-        assert_eq!(offsets_after(false, None), (0, vec![6]));
-        assert_eq!(offsets_after(true, Some("a")), (0, vec![6]));
+        assert_eq!(offsets_after(true, None), [6, 0]);
+        assert_eq!(offsets_after(false, None), [6]);
+        assert_eq!(offsets_after(true, Some("a")), [6]);
     }
 
     #[test]

@@ -115,12 +115,7 @@ impl Restore {
         self.selection.check("the backup", manifest.topics.iter().map(|saved| &saved.topic))?;
         manifest.topics.retain(|saved| self.selection.has(&saved.topic.name));
         keep_topics(&mut manifest.groups, |topic| self.selection.has(topic));
-        let begun = some_of(manifest.begin_new_partitions());
-        if !begun.is_empty() {
-            warn(format!(
-                "these share groups lack offsets of partitions that may be new, and begin those at their start: {begun}"
-            ));
-        }
+        manifest.begin_new_partitions();
         if self.selection.topic.is_empty() {
             if manifest.is_partial {
                 warn("this backup has only chosen topics; `ottla backup list` shows the other backups".to_owned());
