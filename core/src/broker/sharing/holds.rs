@@ -40,7 +40,7 @@ pub(super) struct Holds {
     deletions: Vec<(u64, LogId, Offset)>,
 }
 
-/// What the coordinator of one group has told.
+/// The answers of one group's coordinator.
 #[derive(Debug, Default)]
 struct Census {
     /// When the broker asked the last question that got its answer.
@@ -124,7 +124,7 @@ impl Broker {
         let Some(census) = self.sharing.holds.censuses.get_mut(group) else { return };
         if outcome.is_ok() {
             let before = core::mem::replace(census, Census { known_at: asked_at, is_crowded, ..Census::default() });
-            // Each look of retention would cause the next census, and each census the next look.
+            // Without this, retention and the census would start each other again and again.
             if is_crowded && before.is_crowded {
                 return;
             }

@@ -19,7 +19,7 @@ const REMIND_MS: u64 = 1_000;
 /// Bytes of a cause in a response.
 const CAUSE_BYTES_MAX: usize = 1_024;
 
-/// What a coordinator knows about the letters that wait.
+/// A coordinator's knowledge of the letters that wait.
 #[derive(Debug, Default)]
 pub(super) struct Stalls {
     /// The last answer of each leader. It is empty if nothing hinders the letters.
