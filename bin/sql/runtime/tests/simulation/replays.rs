@@ -147,7 +147,7 @@ fn a_letter_from_a_deleted_topic_replaces_no_row_of_its_successor() {
     cluster.start(empty());
     cluster.delete(PRICES);
     cluster.create(&[PRICES]);
-    cluster.replace("CREATE TABLE results AS SELECT * FROM labels;");
+    cluster.succeed("CREATE TABLE results AS SELECT * FROM labels;", None);
     cluster.write_to(partition(PRICES, 'a'), "new");
     assert_eq!(cluster.replay(), 1);
     assert_eq!(cluster.read(SINK), ["a:new"]);
