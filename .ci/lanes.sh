@@ -8,8 +8,8 @@ lane_test() {
   with_reason cargo test
 }
 lane_format() { cargo fmt --all --check; }
-# The excluded packages only compile the sources of others once more. These two lanes save nothing for a next edit, which takes time
-# and gigabytes.
+# The excluded packages only compile the sources of others once more. Incremental compilation would write gigabytes here that
+# no lane reads.
 lane_lints() { CARGO_INCREMENTAL=0 cargo clippy --locked --workspace --exclude 'ottla-*-tests' --all-targets -- -D warnings; }
 lane_docs() { CARGO_INCREMENTAL=0 cargo doc --locked --workspace --no-deps; } # warnings are errors by [workspace.lints.rustdoc]
 
