@@ -402,6 +402,18 @@ catalogue! {
     LocalLimitDeletesRemote = 272,
     /// A broker never asks again for an object whose read has failed.
     FailedLoadNeverRetried = 273,
+    /// A leader lets replicas delete a segment that only its own store has shown.
+    OnlyLeaderChecksStore = 274,
+    /// The scrubber does not compare a log with the other replicas.
+    ReplicasNotCompared = 290,
+    /// The scrubber does not check the hash of a segment that may still grow.
+    ActiveSegmentNotHashed = 291,
+    /// A repair takes any whole batch that fits, whatever its own header and the other donors say.
+    DonorTrusted = 292,
+    /// A replica takes its batch for a foreign one as soon as one other replica differs.
+    MinorityOverrules = 293,
+    /// A leader whose disk is full keeps its partitions.
+    FullLeaderStays = 294,
 }
 
 impl Mutant {
