@@ -3,6 +3,7 @@
 
 use super::access::word;
 use super::{Client, Failure, Target};
+use crate::carrier::at_once;
 use ottla_base::protocol::Text;
 use ottla_base::protocol::messages::create_acls::{self, CreateAclsRequest};
 use ottla_base::protocol::messages::delete_acls::{self, DeleteAclsRequest};
@@ -25,15 +26,25 @@ pub struct Verdict {
 impl Client {
     /// The ACLs that at least one of the filters selects.
     pub fn acls(&mut self, filters: &[AclFilter]) -> Result<BTreeSet<Acl>, Failure> {
+        at_once(self.acls_async(filters))
+    }
+
+    #[doc(hidden)]
+    pub async fn acls_async(&mut self, filters: &[AclFilter]) -> Result<BTreeSet<Acl>, Failure> {
         let mut all = BTreeSet::new();
         for filter in filters {
-            all.extend(self.persist(|client| client.describe_acls(Target::Any, &describe(filter)))?.0);
+            all.extend(self.persist_async(async |client| client.describe_acls(Target::Any, &describe(filter)).await).await?.0);
         }
         Ok(all)
     }
 
     /// Creates ACLs. An ACL that exists is no error.
     pub fn create_acls(&mut self, acls: &BTreeSet<Acl>) -> Result<(), Failure> {
+        at_once(self.create_acls_async(acls))
+    }
+
+    #[doc(hidden)]
+    pub async fn create_acls_async(&mut self, acls: &BTreeSet<Acl>) -> Result<(), Failure> {
         let creations = acls.iter().map(|acl| create_acls::request::Creations {
             resource_type: acl.resource_type as i8,
             resource_name: Text::from(&acl.name),
@@ -44,19 +55,25 @@ impl Client {
             permission_type: acl.permission as i8,
         });
         let request = CreateAclsRequest { creations: creations.collect() };
-        self.persist(|client| {
-            let results = client.ask(Target::Any, &request)?.results;
+        self.persist_async(async |client| {
+            let results = client.ask_async(Target::Any, &request).await?.results;
             let mut results = results.iter().zip(acls);
             results.try_for_each(|(result, acl)| {
                 Failure::check(result.error_code, result.error_message.as_ref(), || acl.to_string())
             })
-        })?;
-        self.wait_for_brokers(|client, broker| Ok(client.count_known(broker, acls)? == acls.len()));
+        })
+        .await?;
+        self.wait_for_brokers(async |client, broker| Ok(client.count_known(broker, acls).await? == acls.len())).await;
         Ok(())
     }
 
     /// Deletes the ACLs that the filters select, and returns them.
     pub fn delete_acls(&mut self, filters: &[AclFilter]) -> Result<BTreeSet<Acl>, Failure> {
+        at_once(self.delete_acls_async(filters))
+    }
+
+    #[doc(hidden)]
+    pub async fn delete_acls_async(&mut self, filters: &[AclFilter]) -> Result<BTreeSet<Acl>, Failure> {
         let filters = filters.iter().map(describe).map(|filter| delete_acls::request::Filters {
             resource_type_filter: filter.resource_type_filter,
             resource_name_filter: filter.resource_name_filter,
@@ -68,8 +85,8 @@ impl Client {
         });
         let request = DeleteAclsRequest { filters: filters.collect() };
         let mut deleted = BTreeSet::new();
-        self.persist(|client| {
-            for result in client.ask(Target::Any, &request)?.filter_results {
+        self.persist_async(async |client| {
+            for result in client.ask_async(Target::Any, &request).await?.filter_results {
                 Failure::check(result.error_code, result.error_message.as_ref(), about)?;
                 for acl in result.matching_acls {
                     Failure::check(acl.error_code, acl.error_message.as_ref(), about)?;
@@ -78,8 +95,9 @@ impl Client {
                 }
             }
             Ok(())
-        })?;
-        self.wait_for_brokers(|client, broker| Ok(client.count_known(broker, &deleted)? == 0));
+        })
+        .await?;
+        self.wait_for_brokers(async |client, broker| Ok(client.count_known(broker, &deleted).await? == 0)).await;
         Ok(deleted)
     }
 
@@ -119,7 +137,7 @@ impl Client {
         let principals: Vec<&str> = [user].into_iter().chain(groups.iter().map(String::as_str)).collect();
         let principal_filter = Some(principals.join("\n").into());
         let request = DescribeAclsRequest { pattern_type_filter: WHY, principal_filter, ..describe(question) };
-        let (mut acls, sentence) = self.persist(|client| client.describe_acls(Target::Any, &request))?;
+        let (mut acls, sentence) = self.persist(|client| at_once(client.describe_acls(Target::Any, &request)))?;
         if sentence.is_empty() {
             return Err(Failure::Nonsense("only Ottla's brokers explain their decisions".to_owned()));
         }
@@ -127,18 +145,18 @@ impl Client {
     }
 
     /// The number of these ACLs that a broker has.
-    fn count_known(&mut self, broker: Target, acls: &BTreeSet<Acl>) -> Result<usize, Failure> {
+    async fn count_known(&mut self, broker: Target, acls: &BTreeSet<Acl>) -> Result<usize, Failure> {
         let mut count = 0;
         for principal in acls.iter().map(|acl| &acl.principal).collect::<BTreeSet<_>>() {
             let filter = AclFilter { principal: Some(principal.clone()), ..AclFilter::default() };
-            count += self.describe_acls(broker, &describe(&filter))?.0.iter().filter(|acl| acls.contains(acl)).count();
+            count += self.describe_acls(broker, &describe(&filter)).await?.0.iter().filter(|acl| acls.contains(acl)).count();
         }
         Ok(count)
     }
 
     /// The ACLs and the message of one answer.
-    fn describe_acls(&mut self, target: Target, request: &DescribeAclsRequest) -> Result<(Vec<Acl>, String), Failure> {
-        let answer = self.ask(target, request)?;
+    async fn describe_acls(&mut self, target: Target, request: &DescribeAclsRequest) -> Result<(Vec<Acl>, String), Failure> {
+        let answer = self.ask_async(target, request).await?;
         Failure::check(answer.error_code, answer.error_message.as_ref(), about)?;
         let acls = answer.resources.iter().flat_map(|resource| {
             resource.acls.iter().map(|acl| {

@@ -1,6 +1,7 @@
 //! The committed offsets of a consumer group: fetches and commits them.
 
 use super::{Client, Failure, Target, TopicPartition};
+use crate::carrier::at_once;
 use ottla_base::protocol::Text;
 use ottla_base::protocol::messages::offset_commit::{self, OffsetCommitRequest, OffsetCommitResponse};
 use ottla_base::protocol::messages::offset_fetch::{self, OffsetFetchRequest};
@@ -14,7 +15,16 @@ impl Client {
         group: &str,
         partitions: Option<&BTreeSet<TopicPartition>>,
     ) -> Result<BTreeMap<TopicPartition, Committed>, Failure> {
-        self.ask_coordinator(group, &committed_request(group, partitions), |answer| read_committed(group, &answer))
+        at_once(self.committed_async(group, partitions))
+    }
+
+    #[doc(hidden)]
+    pub async fn committed_async(
+        &mut self,
+        group: &str,
+        partitions: Option<&BTreeSet<TopicPartition>>,
+    ) -> Result<BTreeMap<TopicPartition, Committed>, Failure> {
+        self.ask_coordinator_async(group, &committed_request(group, partitions), |answer| read_committed(group, &answer)).await
     }
 
     /// Asks one coordinator once for all committed offsets of its groups. Leaves out the groups for which it has an error.
@@ -36,6 +46,16 @@ impl Client {
         committer: Committer<'_>,
         offsets: &BTreeMap<TopicPartition, Committed>,
     ) -> Result<(), Failure> {
+        at_once(self.commit_async(group, committer, offsets))
+    }
+
+    #[doc(hidden)]
+    pub async fn commit_async(
+        &mut self,
+        group: &str,
+        committer: Committer<'_>,
+        offsets: &BTreeMap<TopicPartition, Committed>,
+    ) -> Result<(), Failure> {
         let one = |partition_index, committed: &Committed| offset_commit::request::Partitions {
             partition_index,
             committed_offset: committed.offset,
@@ -51,7 +71,7 @@ impl Client {
             topics: topics.map(topic).collect(),
             ..Default::default()
         };
-        self.ask_coordinator(group, &request, |answer: OffsetCommitResponse| {
+        self.ask_coordinator_async(group, &request, |answer: OffsetCommitResponse| {
             for topic in &answer.topics {
                 for partition in &topic.partitions {
                     let at = TopicPartition::new(&topic.name, partition.partition_index);
@@ -60,5 +80,6 @@ impl Client {
             }
             Ok(())
         })
+        .await
     }
 }

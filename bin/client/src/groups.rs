@@ -6,6 +6,7 @@
 use super::Assignment;
 use super::classic_member::read_assignment;
 use super::{Client, Failure, GroupType, Target, TopicPartition};
+use crate::carrier::at_once;
 use ottla_base::protocol::messages::consumer_group_describe::{self, ConsumerGroupDescribeRequest};
 use ottla_base::protocol::messages::delete_groups::DeleteGroupsRequest;
 use ottla_base::protocol::messages::describe_groups::{self, DescribeGroupsRequest};
@@ -70,8 +71,18 @@ impl Client {
 
     /// Asks one broker once for the groups that it coordinates.
     pub fn groups_at(&mut self, broker: i32, states: &[Text], types: &[Text]) -> Result<Vec<response::Groups>, Failure> {
+        at_once(self.groups_at_async(broker, states, types))
+    }
+
+    #[doc(hidden)]
+    pub async fn groups_at_async(
+        &mut self,
+        broker: i32,
+        states: &[Text],
+        types: &[Text],
+    ) -> Result<Vec<response::Groups>, Failure> {
         let request = ListGroupsRequest { states_filter: states.to_vec(), types_filter: types.to_vec() };
-        let answer = self.ask(Target::Broker(broker), &request)?;
+        let answer = self.ask_async(Target::Broker(broker), &request).await?;
         Failure::check(answer.error_code, None, || format!("the groups of broker {broker}"))?;
         Ok(answer.groups)
     }
@@ -108,12 +119,18 @@ impl Client {
 
     /// Deletes a group with its committed offsets. It must have no members.
     pub fn delete_group(&mut self, id: &str) -> Result<(), Failure> {
+        at_once(self.delete_group_async(id))
+    }
+
+    #[doc(hidden)]
+    pub async fn delete_group_async(&mut self, id: &str) -> Result<(), Failure> {
         let request = DeleteGroupsRequest { groups_names: vec![Text::from(id)] };
-        self.ask_coordinator(id, &request, |answer| {
+        self.ask_coordinator_async(id, &request, |answer| {
             let deleted = answer.results.into_iter().find(|deleted| deleted.group_id == id);
             let deleted = deleted.ok_or_else(|| Failure::Nonsense(format!("the answer does not mention group {id}")))?;
             Failure::check(deleted.error_code, None, || format!("group {id}"))
         })
+        .await
     }
 
     /// Deletes committed offsets. An error of the group fails the call; otherwise each partition has its own result.
@@ -122,11 +139,20 @@ impl Client {
         group: &str,
         partitions: &BTreeSet<TopicPartition>,
     ) -> Result<BTreeMap<TopicPartition, Result<(), Failure>>, Failure> {
+        at_once(self.delete_offsets_async(group, partitions))
+    }
+
+    #[doc(hidden)]
+    pub async fn delete_offsets_async(
+        &mut self,
+        group: &str,
+        partitions: &BTreeSet<TopicPartition>,
+    ) -> Result<BTreeMap<TopicPartition, Result<(), Failure>>, Failure> {
         let one = |partition_index, ()| offset_delete::request::Partitions { partition_index };
         let topics = TopicPartition::by_topic(partitions.iter().map(|at| (at, ())), one).into_iter();
         let topics = topics.map(|(name, partitions)| offset_delete::request::Topics { name, partitions }).collect();
         let request = OffsetDeleteRequest { group_id: Text::from(group), topics };
-        self.ask_coordinator(group, &request, |answer| {
+        self.ask_coordinator_async(group, &request, |answer| {
             Failure::check(answer.error_code, None, || format!("group {group}"))?;
             let answers = answer.topics.iter().flat_map(|topic| {
                 topic.partitions.iter().map(|partition| {
@@ -137,6 +163,7 @@ impl Client {
             });
             Ok(answers.collect())
         })
+        .await
     }
 }
 

@@ -44,6 +44,8 @@
 pub mod access;
 mod acls;
 mod admin;
+#[doc(hidden)]
+pub mod carrier;
 mod classic_member;
 mod cluster;
 mod committed;
@@ -121,13 +123,14 @@ pub use tokens::Token;
 pub use tunnel::{Tunnel, is_idle};
 pub use users::{Password, Remains};
 
+use carrier::{Carrier, at_once};
 use listener::Listener;
 use ottla_base::protocol::messages::metadata::{MetadataRequest, MetadataResponse, request, response};
 use ottla_base::protocol::{ErrorCode, Request, Text};
 #[cfg(test)]
 use ottla_system::scratch;
 use ottla_system::{configuration, datetime, entropy, http_client, signals, text_file, tls, url};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -149,6 +152,9 @@ pub struct Client {
     controller: Option<i32>,
     /// Addresses behind a tunnel that were too late, and until when requests to them fail at once.
     silent: BTreeMap<String, Instant>,
+    carrier: Option<Arc<dyn Carrier>>,
+    /// The addresses that have answered the carrier's last request to them. They stand for `links`.
+    carried: BTreeSet<String>,
 }
 
 impl Client {
@@ -166,6 +172,8 @@ impl Client {
             brokers: BTreeMap::new(),
             controller: None,
             silent: BTreeMap::new(),
+            carrier: None,
+            carried: BTreeSet::new(),
         }
     }
 
@@ -213,7 +221,8 @@ impl Client {
 
     /// A client as the next command starts it: without connections.
     fn anew(&self) -> Client {
-        Client { listener: self.listener.clone(), ..Client::new(self.bootstrap.clone(), self.security.clone(), self.patience) }
+        let (listener, carrier) = (self.listener.clone(), self.carrier.clone());
+        Client { listener, carrier, ..Client::new(self.bootstrap.clone(), self.security.clone(), self.patience) }
             .with_request_timeout(self.request_timeout)
     }
 
@@ -262,13 +271,15 @@ impl Client {
         loop {
             match attempt(self) {
                 // An attempt that can't connect does not look for a signal.
-                Err(Failure::Unreachable { .. }) if self.stop.as_ref().and_then(Stop::signal).is_some() => {
-                    return Err(Failure::Stopped);
-                }
+                Err(Failure::Unreachable { .. }) if self.is_stopped() => return Err(Failure::Stopped),
                 Err(failure) if failure.may_pass() && retries.wait(&failure) => {}
                 outcome => return outcome,
             }
         }
+    }
+
+    fn is_stopped(&self) -> bool {
+        self.stop.as_ref().and_then(Stop::signal).is_some()
     }
 
     /// Creates a topic with the broker's defaults if it does not exist and `auto.create.topics.enable` is on: Kafka's clients do so, too.
@@ -280,19 +291,33 @@ impl Client {
 
     /// Asks for metadata of some topics, or of all, and notes brokers and controller. Never creates a topic.
     pub fn metadata(&mut self, topics: Option<&[&str]>) -> Result<MetadataResponse, Failure> {
-        let metadata = self.ask(Target::Any, &metadata_request(topics))?;
+        at_once(self.metadata_async(topics))
+    }
+
+    #[doc(hidden)]
+    pub async fn metadata_async(&mut self, topics: Option<&[&str]>) -> Result<MetadataResponse, Failure> {
+        let metadata = self.ask_async(Target::Any, &metadata_request(topics)).await?;
+        self.note_brokers(&metadata);
+        Ok(metadata)
+    }
+
+    fn note_brokers(&mut self, metadata: &MetadataResponse) {
         self.brokers = metadata
             .brokers
             .iter()
             .map(|broker| (broker.node_id, self.address_for(broker.node_id, &broker.host, broker.port)))
             .collect();
         self.controller = (metadata.controller_id >= 0).then_some(metadata.controller_id);
-        Ok(metadata)
     }
 
     /// The partitions of a topic, ascending. Fails if the topic does not exist.
     pub fn partitions(&mut self, topic: &str) -> Result<Vec<response::Partitions>, Failure> {
-        let metadata = self.metadata(Some(&[topic]))?;
+        at_once(self.partitions_async(topic))
+    }
+
+    #[doc(hidden)]
+    pub async fn partitions_async(&mut self, topic: &str) -> Result<Vec<response::Partitions>, Failure> {
+        let metadata = self.metadata_async(Some(&[topic])).await?;
         let described = metadata.topics.into_iter().find(|described| described.name.as_deref() == Some(topic));
         let Some(mut described) = described else {
             return Err(Failure::Nonsense(format!("the answer about topic {topic} does not mention it")));
@@ -304,7 +329,12 @@ impl Client {
 
     /// The broker that leads a partition.
     pub fn leader(&mut self, topic: &str, partition: i32) -> Result<i32, Failure> {
-        let all = self.partitions(topic)?;
+        at_once(self.leader_async(topic, partition))
+    }
+
+    #[doc(hidden)]
+    pub async fn leader_async(&mut self, topic: &str, partition: i32) -> Result<i32, Failure> {
+        let all = self.partitions_async(topic).await?;
         let about = || format!("partition {partition} of topic {topic}");
         let known = all.iter().find(|described| described.partition_index == partition);
         let Some(known) = known else {
@@ -353,29 +383,36 @@ impl Client {
     }
 
     fn addresses(&mut self, target: Target) -> Result<Vec<String>, Failure> {
-        let id = match target {
+        if target == Target::Controller && self.controller.is_none() {
+            self.metadata(None)?;
+        }
+        let broker = self.broker_of(target);
+        if broker.is_some_and(|id| !self.brokers.contains_key(&id)) {
+            self.metadata(Some(&[]))?;
+        }
+        self.known_addresses(broker)
+    }
+
+    /// `None` for any broker.
+    fn broker_of(&self, target: Target) -> Option<i32> {
+        match target {
             Target::Any => None,
-            Target::Controller => {
-                if self.controller.is_none() {
-                    self.metadata(None)?;
-                }
-                self.controller
-            }
+            Target::Controller => self.controller,
             Target::Broker(id) => Some(id),
-        };
-        if let Some(id) = id {
-            if !self.brokers.contains_key(&id) {
-                self.metadata(Some(&[]))?;
-            }
+        }
+    }
+
+    fn known_addresses(&self, broker: Option<i32>) -> Result<Vec<String>, Failure> {
+        if let Some(id) = broker {
             return Ok(vec![self.address(id)?]);
         }
         if self.security.tunnel.is_some() {
             return Ok(self.bootstrap.clone());
         }
-        let connected = self.links.keys().cloned();
+        let connected = self.links.keys().chain(&self.carried).cloned();
         let mut addresses: Vec<String> = connected.chain(self.bootstrap.iter().cloned()).collect();
         addresses.extend(self.brokers.values().cloned());
-        let mut seen = std::collections::BTreeSet::new();
+        let mut seen = BTreeSet::new();
         addresses.retain(|address| seen.insert(address.clone()));
         Ok(addresses)
     }

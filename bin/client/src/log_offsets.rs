@@ -1,6 +1,7 @@
 //! Asks partition leaders for offsets: the earliest, the latest, or the first at or after a timestamp.
 
 use super::{Client, Failure, Retries, Target, TopicPartition};
+use crate::carrier::at_once;
 use ottla_base::protocol::{ErrorCode, Text};
 use ottla_client_core::offsets::{Place, places_request, read_places};
 use std::collections::{BTreeMap, BTreeSet};
@@ -74,7 +75,17 @@ impl Client {
         partitions: &[TopicPartition],
         time: i64,
     ) -> Result<BTreeMap<TopicPartition, Result<Place, Failure>>, Failure> {
-        Ok(read_places(self.ask(Target::Broker(leader), &places_request(partitions.iter().map(|at| (at, time))))?))
+        at_once(self.places_at_async(leader, partitions, time))
+    }
+
+    #[doc(hidden)]
+    pub async fn places_at_async(
+        &mut self,
+        leader: i32,
+        partitions: &[TopicPartition],
+        time: i64,
+    ) -> Result<BTreeMap<TopicPartition, Result<Place, Failure>>, Failure> {
+        Ok(read_places(self.ask_async(Target::Broker(leader), &places_request(partitions.iter().map(|at| (at, time)))).await?))
     }
 
     /// One answer for each partition.

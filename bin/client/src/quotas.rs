@@ -2,6 +2,7 @@
 
 use super::admin::only;
 use super::{Client, Failure, Target};
+use crate::carrier::at_once;
 use ottla_base::protocol::Text;
 use ottla_base::protocol::messages::alter_client_quotas::{self as alter, request};
 use ottla_base::protocol::messages::describe_client_quotas::{self as describe, response};
@@ -10,11 +11,21 @@ use ottla_base::security::{QuotaEntity, QuotaKind, QuotaName, QuotaValue, Quotas
 impl Client {
     /// All quotas.
     pub fn quotas(&mut self) -> Result<Quotas, Failure> {
-        self.persist(|client| client.describe_quotas(Target::Any))
+        at_once(self.quotas_async())
+    }
+
+    #[doc(hidden)]
+    pub async fn quotas_async(&mut self) -> Result<Quotas, Failure> {
+        self.persist_async(async |client| client.describe_quotas(Target::Any).await).await
     }
 
     /// Sets quotas to these values, and removes those without a value. The broker accepts all of them or none.
     pub fn alter_quotas(&mut self, entity: &QuotaEntity, edits: &[(QuotaKind, Option<f64>)]) -> Result<(), Failure> {
+        at_once(self.alter_quotas_async(entity, edits))
+    }
+
+    #[doc(hidden)]
+    pub async fn alter_quotas_async(&mut self, entity: &QuotaEntity, edits: &[(QuotaKind, Option<f64>)]) -> Result<(), Failure> {
         let about = || entity.to_string();
         let parts = entity.parts().into_iter().filter_map(|(kind, name)| {
             let entity_name = match name {
@@ -31,19 +42,21 @@ impl Client {
         });
         let entries = vec![request::Entries { entity: parts.collect(), ops: ops.collect() }];
         let request = alter::Request { entries, validate_only: false };
-        self.persist(|client| {
-            let altered = only(client.ask(Target::Any, &request)?.entries, about)?;
+        self.persist_async(async |client| {
+            let altered = only(client.ask_async(Target::Any, &request).await?.entries, about)?;
             Failure::check(altered.error_code, altered.error_message.as_ref(), about)
-        })?;
-        self.wait_for_brokers(|client, broker| {
-            let known = client.describe_quotas(broker)?.0.remove(entity).unwrap_or_default();
+        })
+        .await?;
+        self.wait_for_brokers(async |client, broker| {
+            let known = client.describe_quotas(broker).await?.0.remove(entity).unwrap_or_default();
             Ok(edits.iter().all(|(kind, value)| known.get(kind).copied() == value.and_then(QuotaValue::new)))
-        });
+        })
+        .await;
         Ok(())
     }
 
-    fn describe_quotas(&mut self, target: Target) -> Result<Quotas, Failure> {
-        let answer = self.ask(target, &describe::Request { components: Vec::new(), strict: false })?;
+    async fn describe_quotas(&mut self, target: Target) -> Result<Quotas, Failure> {
+        let answer = self.ask_async(target, &describe::Request { components: Vec::new(), strict: false }).await?;
         Failure::check(answer.error_code, answer.error_message.as_ref(), || "quotas".to_owned())?;
         let value = |one: &response::Values| Some((QuotaKind::of_name(&one.key)?, QuotaValue::new(one.value)?));
         let entries = answer.entries.iter().flatten();

@@ -1,6 +1,7 @@
 //! [`ShareOffset`]: describes, alters and deletes the offsets of share groups.
 
 use super::{Client, Failure, Target, TopicPartition};
+use crate::carrier::at_once;
 use ottla_base::protocol::Text;
 use ottla_base::protocol::messages::alter_share_group_offsets::{self as alter, AlterShareGroupOffsetsRequest};
 use ottla_base::protocol::messages::delete_share_group_offsets::{self as delete, DeleteShareGroupOffsetsRequest};
@@ -108,8 +109,17 @@ impl Client {
         group: &str,
         topics: &BTreeSet<Text>,
     ) -> Result<BTreeMap<Text, Result<(), Failure>>, Failure> {
+        at_once(self.delete_share_offsets_async(group, topics))
+    }
+
+    #[doc(hidden)]
+    pub async fn delete_share_offsets_async(
+        &mut self,
+        group: &str,
+        topics: &BTreeSet<Text>,
+    ) -> Result<BTreeMap<Text, Result<(), Failure>>, Failure> {
         let topics = topics.iter().map(|topic| delete::request::Topics { topic_name: topic.clone() }).collect();
-        self.ask_coordinator(group, &DeleteShareGroupOffsetsRequest { group_id: group.into(), topics }, |answer| {
+        self.ask_coordinator_async(group, &DeleteShareGroupOffsetsRequest { group_id: group.into(), topics }, |answer| {
             Failure::check(answer.error_code, answer.error_message.as_ref(), || format!("group {group}"))?;
             let results = answer.responses.into_iter().map(|topic| {
                 let result =
@@ -118,6 +128,7 @@ impl Client {
             });
             Ok(results.collect())
         })
+        .await
     }
 }
 

@@ -3,7 +3,7 @@
 //! limit passes.
 
 use super::{Client, Failure, Target};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// The client asks no further broker after this time, and waits at most this long for one answer.
 const WAIT_MAX: Duration = Duration::from_secs(2);
@@ -12,12 +12,13 @@ const PAUSE: Duration = Duration::from_millis(10);
 
 impl Client {
     /// Asks each broker until `knows` is true or fails.
-    pub(super) fn wait_for_brokers(&mut self, knows: impl Fn(&mut Client, Target) -> Result<bool, Failure>) {
-        let (start, patience) = (Instant::now(), self.patience());
+    pub(super) async fn wait_for_brokers(&mut self, knows: impl AsyncFn(&mut Client, Target) -> Result<bool, Failure>) {
+        let (clock, patience) = (self.clock(), self.patience());
+        let deadline = clock.now() + WAIT_MAX;
         self.set_patience(patience.min(WAIT_MAX));
-        for broker in self.metadata(Some(&[])).map(|metadata| metadata.brokers).unwrap_or_default() {
-            while start.elapsed() < WAIT_MAX && matches!(knows(self, Target::Broker(broker.node_id)), Ok(false)) {
-                std::thread::sleep(PAUSE);
+        for broker in self.metadata_async(Some(&[])).await.map(|metadata| metadata.brokers).unwrap_or_default() {
+            while clock.now() < deadline && matches!(knows(self, Target::Broker(broker.node_id)).await, Ok(false)) {
+                clock.sleep(PAUSE).await;
             }
         }
         self.set_patience(patience);

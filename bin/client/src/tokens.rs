@@ -1,6 +1,7 @@
 //! Sends the requests that create, list, renew and expire delegation tokens.
 
 use super::{Client, Failure, Target};
+use crate::carrier::at_once;
 use ottla_base::protocol::messages::{
     create_delegation_token as create, describe_delegation_token as describe, expire_delegation_token as expire,
     renew_delegation_token as renew,
@@ -69,10 +70,10 @@ impl Client {
 
     /// Waits until the brokers have the token with this expiry; with `None`, until they no longer have it.
     fn wait_for_expiry(&mut self, hmac: &[u8], expiry_ms: Option<i64>) {
-        self.wait_for_brokers(|client, broker| {
+        at_once(self.wait_for_brokers(async |client, broker| {
             let known = client.describe_tokens(broker, &[])?;
             Ok(known.iter().find(|token| token.hmac == hmac).map(|token| token.facts.expiry_ms) == expiry_ms)
-        });
+        }));
     }
 
     fn describe_tokens(&mut self, target: Target, principals: &[String]) -> Result<Vec<Token>, Failure> {

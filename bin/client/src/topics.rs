@@ -1,5 +1,6 @@
 //! [`Topic`] and [`Partition`]: the one description of a topic, with its leaders, replicas and reassignments.
 
+use crate::carrier::at_once;
 use crate::{Client, Failure, Target, TopicPartition};
 use ottla_base::protocol::messages::describe_topic_partitions::{self as paged, DescribeTopicPartitionsRequest};
 use ottla_base::protocol::messages::list_partition_reassignments::response::Partitions as Reassignment;
@@ -53,8 +54,13 @@ pub struct Partition {
 impl Client {
     /// Asks once for these topics, or for all. Returns them sorted by name, and the brokers that are not fenced.
     pub fn topics(&mut self, names: Option<&[&str]>) -> Result<(Vec<Topic>, Vec<i32>), Failure> {
+        at_once(self.topics_async(names))
+    }
+
+    #[doc(hidden)]
+    pub async fn topics_async(&mut self, names: Option<&[&str]>) -> Result<(Vec<Topic>, Vec<i32>), Failure> {
         let request = MetadataRequest { include_topic_authorized_operations: true, ..crate::metadata_request(names) };
-        let metadata = self.ask(Target::Any, &request)?;
+        let metadata = self.ask_async(Target::Any, &request).await?;
         let brokers = metadata.brokers.iter().map(|broker| broker.node_id).collect();
         Ok((sorted(metadata.topics.into_iter().map(Topic::of_metadata).collect()), brokers))
     }

@@ -1,6 +1,7 @@
 //! Lists, describes and ends transactions.
 
 use super::{Client, Failure, Target, TopicPartition};
+use crate::carrier::at_once;
 use ottla_base::protocol::messages::describe_producers::response::ActiveProducers;
 use ottla_base::protocol::messages::describe_producers::{DescribeProducersRequest, request as producers};
 use ottla_base::protocol::messages::describe_transactions::{DescribeTransactionsRequest, response::TransactionStates};
@@ -31,16 +32,22 @@ impl Client {
 
     /// A transactional id and the broker that coordinates it. Fails with TRANSACTIONAL_ID_NOT_FOUND if it does not exist.
     pub fn transaction(&mut self, id: &str) -> Result<(i32, TransactionStates), Failure> {
+        at_once(self.transaction_async(id))
+    }
+
+    #[doc(hidden)]
+    pub async fn transaction_async(&mut self, id: &str) -> Result<(i32, TransactionStates), Failure> {
         let request = DescribeTransactionsRequest { transactional_ids: vec![Text::from(id)] };
-        self.persist(|client| {
-            let coordinator = client.transaction_coordinator(id)?;
-            let answer = client.ask(Target::Broker(coordinator), &request)?;
+        self.persist_async(async |client| {
+            let coordinator = client.transaction_coordinator_async(id).await?;
+            let answer = client.ask_async(Target::Broker(coordinator), &request).await?;
             let described = answer.transaction_states.into_iter().find(|described| described.transactional_id == id);
             let about = || format!("transactional id {id}");
             let described = described.ok_or_else(|| Failure::Nonsense(format!("the answer does not mention {}", about())))?;
             Failure::check(described.error_code, None, about)?;
             Ok((coordinator, described))
         })
+        .await
     }
 
     /// Aborts the open transaction of a transactional id, and fences its producer. False if no transaction is open.
@@ -72,16 +79,25 @@ impl Client {
 
     /// The producers that a partition remembers: as its leader knows them, or this broker.
     pub fn producers(&mut self, at: &TopicPartition, broker: Option<i32>) -> Result<Vec<ActiveProducers>, Failure> {
+        at_once(self.producers_async(at, broker))
+    }
+
+    #[doc(hidden)]
+    pub async fn producers_async(&mut self, at: &TopicPartition, broker: Option<i32>) -> Result<Vec<ActiveProducers>, Failure> {
         let topics = vec![producers::Topics { name: at.topic.clone(), partition_indexes: vec![at.partition] }];
         let request = DescribeProducersRequest { topics };
-        self.persist(|client| {
-            let broker = broker.map_or_else(|| client.leader(&at.topic, at.partition), Ok)?;
-            let answer = client.ask(Target::Broker(broker), &request)?;
+        self.persist_async(async |client| {
+            let broker = match broker {
+                Some(broker) => broker,
+                None => client.leader_async(&at.topic, at.partition).await?,
+            };
+            let answer = client.ask_async(Target::Broker(broker), &request).await?;
             let described = answer.topics.into_iter().flat_map(|topic| topic.partitions).next();
             let described = described.ok_or_else(|| Failure::Nonsense(format!("the answer does not mention {at}")))?;
             Failure::check(described.error_code, described.error_message.as_ref(), || at.to_string())?;
             Ok(described.active_producers)
         })
+        .await
     }
 
     /// Aborts the transaction that a producer has open in a partition, whatever the coordinator knows.

@@ -2,6 +2,7 @@
 
 use super::admin::only;
 use super::{Client, Failure, Target};
+use crate::carrier::at_once;
 use crate::entropy::salt;
 use ottla_base::protocol::messages::alter_user_scram_credentials::{self as alter, request};
 use ottla_base::protocol::messages::describe_user_scram_credentials as describe;
@@ -34,7 +35,12 @@ pub struct Remains {
 impl Client {
     /// All SCRAM users by name.
     pub fn users(&mut self) -> Result<BTreeMap<String, Mechanisms>, Failure> {
-        self.persist(|client| client.describe_users(Target::Any))
+        at_once(self.users_async())
+    }
+
+    #[doc(hidden)]
+    pub async fn users_async(&mut self) -> Result<BTreeMap<String, Mechanisms>, Failure> {
+        self.persist_async(async |client| client.describe_users(Target::Any).await).await
     }
 
     /// Sets a user's password for all mechanisms.
@@ -71,15 +77,15 @@ impl Client {
                 Failure::check(altered.error_code, altered.error_message.as_ref(), about)
             })?;
         }
-        self.wait_for_brokers(|client, broker| {
-            let known = client.describe_users(broker)?.remove(user).unwrap_or_default();
+        at_once(self.wait_for_brokers(async |client, broker| {
+            let known = client.describe_users(broker).await?.remove(user).unwrap_or_default();
             Ok(edits.iter().all(|(mechanism, new)| known.get(mechanism) == new.as_ref().map(|new| &new.iterations)))
-        });
+        }));
         Ok(())
     }
 
-    fn describe_users(&mut self, target: Target) -> Result<BTreeMap<String, Mechanisms>, Failure> {
-        let answer = self.ask(target, &describe::Request { users: None })?;
+    async fn describe_users(&mut self, target: Target) -> Result<BTreeMap<String, Mechanisms>, Failure> {
+        let answer = self.ask_async(target, &describe::Request { users: None }).await?;
         Failure::check(answer.error_code, answer.error_message.as_ref(), || "users".to_owned())?;
         let users = answer.results.iter().map(|user| {
             Failure::check(user.error_code, user.error_message.as_ref(), || format!("user {}", user.user))?;
