@@ -59,17 +59,17 @@ pub(crate) fn acl_of(row: &AclRow) -> Option<Acl> {
 }
 
 impl Cluster {
-    pub(crate) fn users(&mut self) -> Result<Users> {
+    pub(crate) async fn users(&mut self) -> Result<Users> {
         let mut users = Users::new();
-        for row in self.retry(|cluster| cluster.order(Target::Any, BackupOrder::Credentials))? {
+        for row in self.retry(async |cluster| cluster.order(Target::Any, BackupOrder::Credentials).await).await? {
             users.entry(row.name.to_string()).or_default().extend(row.value.as_deref().map(str::to_owned));
         }
         Ok(users)
     }
 
-    pub(crate) fn add_users(&mut self, users: &Users) -> Result<()> {
+    pub(crate) async fn add_users(&mut self, users: &Users) -> Result<()> {
         // A killed restore may have added only one of a user's two credentials.
-        let (present, known) = (self.client.users()?, self.users().unwrap_or_default());
+        let (present, known) = (self.client.users_async().await?, self.users().await.unwrap_or_default());
         for (user, credentials) in users {
             if present.contains_key(user) && !known.get(user).is_some_and(|own| own.iter().all(|it| credentials.contains(it))) {
                 warn(format!("user {user} exists in this cluster, and keeps its password"));
@@ -79,27 +79,29 @@ impl Cluster {
                 let upsertion =
                     stored_upsertion(user, credential).ok_or_else(|| format!("a credential of user {user} can't be read"))?;
                 let request = alter_users::Request { deletions: Vec::new(), upsertions: vec![upsertion] };
-                self.client.persist(|client| {
-                    let results = client.ask(Target::Any, &request)?.results;
-                    results
-                        .iter()
-                        .try_for_each(|it| Failure::check(it.error_code, it.error_message.as_ref(), || format!("user {user}")))
-                })?;
+                self.client
+                    .persist_async(async |client| {
+                        let results = client.ask_async(Target::Any, &request).await?.results;
+                        results.iter().try_for_each(|it| {
+                            Failure::check(it.error_code, it.error_message.as_ref(), || format!("user {user}"))
+                        })
+                    })
+                    .await?;
             }
         }
         Ok(())
     }
 
     /// `None` if the cluster has no authorizer.
-    pub(crate) fn acls(&mut self) -> Result<Option<BTreeSet<Acl>>> {
-        match self.client.acls(&[AclFilter::default()]) {
+    pub(crate) async fn acls(&mut self) -> Result<Option<BTreeSet<Acl>>> {
+        match self.client.acls_async(&[AclFilter::default()]).await {
             Err(failure) if failure.is(ErrorCode::SecurityDisabled) => Ok(None),
             acls => Ok(Some(acls?)),
         }
     }
 
-    pub(crate) fn add_acls(&mut self, acls: &BTreeSet<Acl>) -> Result<()> {
-        let Some(present) = self.acls()? else {
+    pub(crate) async fn add_acls(&mut self, acls: &BTreeSet<Acl>) -> Result<()> {
+        let Some(present) = self.acls().await? else {
             if !acls.is_empty() {
                 warn(format!(
                     "this cluster does not set authorizer.class.name, so it takes none of the {} ACLs, and allows everything",
@@ -111,26 +113,27 @@ impl Cluster {
         let mut missing: Vec<&Acl> = acls.difference(&present).collect();
         // In the other order, a user would have more rights for a moment.
         missing.sort_by_key(|acl| acl.permission == Permission::Allow);
-        Ok(missing
-            .chunks(EDITS_PER_REQUEST)
-            .try_for_each(|acls| self.client.create_acls(&acls.iter().copied().cloned().collect()))?)
+        for acls in missing.chunks(EDITS_PER_REQUEST) {
+            self.client.create_acls_async(&acls.iter().copied().cloned().collect()).await?;
+        }
+        Ok(())
     }
 
-    pub(crate) fn quotas(&mut self) -> Result<Vec<Quota>> {
+    pub(crate) async fn quotas(&mut self) -> Result<Vec<Quota>> {
         let part = |(kind, name): (&str, &QuotaName)| match name {
             QuotaName::Absent => None,
             QuotaName::Default => Some((kind.to_owned(), None)),
             QuotaName::Named(name) => Some((kind.to_owned(), Some(name.clone()))),
         };
-        let quotas = self.client.quotas()?.0.into_iter().map(|(entity, values)| Quota {
+        let quotas = self.client.quotas_async().await?.0.into_iter().map(|(entity, values)| Quota {
             entity: entity.parts().into_iter().filter_map(part).collect(),
             values: values.iter().map(|(kind, value)| (kind.name().to_owned(), value.get())).collect(),
         });
         Ok(quotas.collect())
     }
 
-    pub(crate) fn add_quotas(&mut self, quotas: &[Quota]) -> Result<()> {
-        let present = self.client.quotas()?.0;
+    pub(crate) async fn add_quotas(&mut self, quotas: &[Quota]) -> Result<()> {
+        let present = self.client.quotas_async().await?.0;
         for quota in quotas {
             let mut entity = QuotaEntity::default();
             for (kind, name) in &quota.entity {
@@ -141,44 +144,44 @@ impl Cluster {
             let edits: Vec<_> =
                 edits.filter(|(kind, _)| present.get(&entity).is_none_or(|own| !own.contains_key(kind))).collect();
             if !edits.is_empty() {
-                self.client.alter_quotas(&entity, &edits)?;
+                self.client.alter_quotas_async(&entity, &edits).await?;
             }
         }
         Ok(())
     }
 
     /// The settings that clients have given to all brokers, to groups and to subscriptions. Brokers don't show passwords.
-    pub(crate) fn settings(&mut self) -> Result<Vec<ResourceSettings>> {
+    pub(crate) async fn settings(&mut self) -> Result<Vec<ResourceSettings>> {
         let request = list_config_resources::Request { resource_types: vec![Resource::GROUP, Resource::CLIENT_METRICS] };
-        let listed = match self.client.persist(|client| client.ask(Target::Any, &request)) {
+        let listed = match self.client.persist_async(async |client| client.ask_async(Target::Any, &request).await).await {
             Err(Failure::Unspoken { .. }) => Default::default(),
             listed => listed?,
         };
         Failure::check(listed.error_code, None, || "the settings of groups".to_owned())?;
         let listed =
             listed.config_resources.iter().map(|it| Resource { kind: it.resource_type, name: it.resource_name.to_string() });
-        let all = [Resource { kind: Resource::BROKER, name: String::new() }].into_iter().chain(listed);
-        let read = |resource: Resource| {
-            let mut values = self.overrides(&resource)?;
-            self.read_letter_user(&resource, &mut values)?;
-            Ok(ResourceSettings { values, kind: resource.kind, name: resource.name })
-        };
-        all.map(read).collect()
+        let mut all = Vec::new();
+        for resource in [Resource { kind: Resource::BROKER, name: String::new() }].into_iter().chain(listed) {
+            let mut values = self.overrides(&resource).await?;
+            self.read_letter_user(&resource, &mut values).await?;
+            all.push(ResourceSettings { values, kind: resource.kind, name: resource.name });
+        }
+        Ok(all)
     }
 
     /// Leaves out those of dead letters: see [`Cluster::add_letters`].
-    pub(crate) fn add_settings(&mut self, settings: &[ResourceSettings]) -> Result<()> {
+    pub(crate) async fn add_settings(&mut self, settings: &[ResourceSettings]) -> Result<()> {
         for ResourceSettings { kind, name, values } in settings {
             let resource = Resource { kind: *kind, name: name.clone() };
-            let present = self.overrides(&resource)?;
+            let present = self.overrides(&resource).await?;
             let missing =
                 values.iter().filter(|(name, _)| !present.contains_key(*name) && !LETTER_SETTINGS.contains(&name.as_str()));
             let edits: Vec<_> = missing.map(|(name, value)| (name.as_str(), Some(value.as_str()))).collect();
-            if edits.is_empty() || self.client.alter_configs(&resource, &edits).is_ok() {
+            if edits.is_empty() || self.client.alter_configs_async(&resource, &edits).await.is_ok() {
                 continue;
             }
             for edit in edits {
-                match self.client.alter_configs(&resource, &[edit]) {
+                match self.client.alter_configs_async(&resource, &[edit]).await {
                     Err(failure) if !failure.may_pass() => {
                         warn(format!("this cluster does not take the setting {}: {failure}", edit.0))
                     }
@@ -189,12 +192,13 @@ impl Cluster {
         Ok(())
     }
 
-    pub(crate) fn overrides(&mut self, resource: &Resource) -> Result<Settings> {
+    pub(crate) async fn overrides(&mut self, resource: &Resource) -> Result<Settings> {
         let own: &[Source] =
             if resource.kind == Resource::BROKER { &[Source::ClusterDefault] } else { &[Source::Group, Source::ClientMetrics] };
         let configs = self
             .client
-            .configs(resource, &[])?
+            .configs_async(resource, &[])
+            .await?
             .into_iter()
             .filter(|it| own.iter().any(|source| source.code() == it.config_source));
         // Brokers list this default as if a client had set it.

@@ -1,6 +1,7 @@
 //! [`Cluster`]: a client that remembers the leaders of partitions. Its methods try once, unless they say that they retry.
 
 use crate::error::{Error, Result};
+use crate::host;
 use ottla_client::{Client, EARLIEST, Failure, LATEST, Retries, Target, TopicPartition};
 use ottla_core::api::backup::BackupOrder;
 use ottla_core::api::import::IMPORT_CLIENT_ID;
@@ -41,7 +42,8 @@ pub(crate) fn passing(about: impl std::fmt::Display) -> Error {
 
 impl Cluster {
     pub(crate) fn new(client: Client) -> Cluster {
-        Cluster { client: client.with_request_timeout(REQUEST_TIMEOUT), away: BTreeSet::new(), leaders: BTreeMap::new() }
+        let client = host::connect(client.with_request_timeout(REQUEST_TIMEOUT));
+        Cluster { client, away: BTreeSet::new(), leaders: BTreeMap::new() }
     }
 
     /// The cluster that a command imports into.
@@ -50,11 +52,11 @@ impl Cluster {
     }
 
     /// Repeats `attempt` with fresh leaders while its error may pass, up to the client's patience.
-    pub(crate) fn retry<T>(&mut self, mut attempt: impl FnMut(&mut Cluster) -> Result<T>) -> Result<T> {
+    pub(crate) async fn retry<T>(&mut self, mut attempt: impl AsyncFnMut(&mut Cluster) -> Result<T>) -> Result<T> {
         let mut retries = Retries::new(&self.client, self.client.patience());
         loop {
-            match attempt(self) {
-                Err(Error::Cluster(failure)) if failure.may_pass() && retries.wait(&failure) => self.forget_leaders(),
+            match attempt(self).await {
+                Err(Error::Cluster(failure)) if failure.may_pass() && retries.wait_async(&failure).await => self.forget_leaders(),
                 outcome => return outcome,
             }
         }
@@ -65,9 +67,9 @@ impl Cluster {
     }
 
     /// Asks for the leaders of these topics, or of all. A topic that does not exist has none.
-    pub(crate) fn load_leaders(&mut self, topics: Option<&[&str]>) -> Result<BTreeMap<TopicPartition, Leader>> {
+    pub(crate) async fn load_leaders(&mut self, topics: Option<&[&str]>) -> Result<BTreeMap<TopicPartition, Leader>> {
         let mut found = BTreeMap::new();
-        for topic in self.client.metadata(topics)?.topics {
+        for topic in self.client.metadata_async(topics).await?.topics {
             let name = topic.name.unwrap_or_default();
             for one in topic.partitions {
                 let leader = Leader { broker: one.leader_id, epoch: one.leader_epoch, topic_id: topic.topic_id };
@@ -78,22 +80,22 @@ impl Cluster {
         Ok(found)
     }
 
-    pub(crate) fn leader(&mut self, at: &TopicPartition) -> Result<Leader> {
+    pub(crate) async fn leader(&mut self, at: &TopicPartition) -> Result<Leader> {
         if !self.leaders.contains_key(at) {
-            self.load_leaders(Some(&[at.topic.as_str()]))?;
+            self.load_leaders(Some(&[at.topic.as_str()])).await?;
         }
         let leader = *self.leaders.get(at).ok_or_else(|| Failure::of(ErrorCode::UnknownTopicOrPartition, at))?;
         if leader.broker < 0 { Err(passing(at)) } else { Ok(leader) }
     }
 
     /// The offset of each partition at `EARLIEST` or `LATEST`.
-    pub(crate) fn offsets(&mut self, partitions: &[TopicPartition], time: i64) -> Result<Offsets> {
+    pub(crate) async fn offsets(&mut self, partitions: &[TopicPartition], time: i64) -> Result<Offsets> {
         let (mut led, mut offsets) = (BTreeMap::<i32, Vec<TopicPartition>>::new(), Offsets::new());
         for at in partitions {
-            led.entry(self.leader(at)?.broker).or_default().push(at.clone());
+            led.entry(self.leader(at).await?.broker).or_default().push(at.clone());
         }
         for (broker, partitions) in led {
-            let mut places = self.client.places_at(broker, &partitions, time)?;
+            let mut places = self.client.places_at_async(broker, &partitions, time).await?;
             for at in partitions {
                 let place = places.remove(&at).ok_or_else(|| Failure::unmentioned(&at))??;
                 if place.offset < 0 {
@@ -105,23 +107,23 @@ impl Cluster {
         Ok(offsets)
     }
 
-    pub(crate) fn extents(&mut self, partitions: &[TopicPartition]) -> Result<Extents> {
-        let starts = self.offsets(partitions, EARLIEST)?;
-        Ok(extents(starts, &self.offsets(partitions, LATEST)?))
+    pub(crate) async fn extents(&mut self, partitions: &[TopicPartition]) -> Result<Extents> {
+        let starts = self.offsets(partitions, EARLIEST).await?;
+        Ok(extents(starts, &self.offsets(partitions, LATEST).await?))
     }
 
-    pub(crate) fn extent(&mut self, at: &TopicPartition) -> Result<Range<i64>> {
-        Ok(self.extents(std::slice::from_ref(at))?[at].clone())
+    pub(crate) async fn extent(&mut self, at: &TopicPartition) -> Result<Range<i64>> {
+        Ok(self.extents(std::slice::from_ref(at)).await?[at].clone())
     }
 
     /// The ids of the running brokers.
-    pub(crate) fn brokers(&mut self) -> Result<Vec<i32>> {
-        Ok(self.client.metadata(Some(&[]))?.brokers.iter().map(|broker| broker.node_id).collect())
+    pub(crate) async fn brokers(&mut self) -> Result<Vec<i32>> {
+        Ok(self.client.metadata_async(Some(&[])).await?.brokers.iter().map(|broker| broker.node_id).collect())
     }
 
     /// Gives an order to an Ottla broker, and returns the rows of its answer.
-    pub(crate) fn order(&mut self, broker: Target, order: BackupOrder) -> Result<Vec<Configs>> {
-        let mut answer = self.client.ask(broker, &order.request())?.results.pop().unwrap_or_default();
+    pub(crate) async fn order(&mut self, broker: Target, order: BackupOrder) -> Result<Vec<Configs>> {
+        let mut answer = self.client.ask_async(broker, &order.request()).await?.results.pop().unwrap_or_default();
         if answer.error_code == ErrorCode::ClusterAuthorizationFailed.code() {
             let other_way = if order == BackupOrder::Credentials { ", or leave the users out with --without-users" } else { "" };
             return Err(format!(
@@ -139,8 +141,8 @@ impl Cluster {
     }
 
     /// Fails unless this is Ottla, and the client is a super user. Retries.
-    pub(crate) fn require_super_user(&mut self) -> Result<()> {
-        self.retry(|cluster| cluster.order(Target::Any, BackupOrder::Check)).map(drop)
+    pub(crate) async fn require_super_user(&mut self) -> Result<()> {
+        self.retry(async |cluster| cluster.order(Target::Any, BackupOrder::Check).await).await.map(drop)
     }
 }
 

@@ -4,7 +4,6 @@ use ottla_client::{Failure, printable};
 use ottla_store::StoreError;
 use ottla_tools::cli::Failed;
 use std::fmt;
-use std::process::ExitCode;
 
 pub(crate) type Result<T> = std::result::Result<T, Error>;
 
@@ -24,17 +23,6 @@ impl Error {
     pub(crate) fn may_pass(&self) -> bool {
         matches!(self, Error::Cluster(failure) if failure.may_pass())
     }
-}
-
-/// Prints the error, if there is one.
-pub(crate) fn exit_code(result: Result<()>) -> ExitCode {
-    result.map_or_else(
-        |error| {
-            eprintln!("error: {error}");
-            ExitCode::FAILURE
-        },
-        |()| ExitCode::SUCCESS,
-    )
 }
 
 /// Names the first few of many things.

@@ -69,7 +69,7 @@ pub(crate) fn take_batches(bytes: &mut Bytes) -> std::result::Result<Vec<Batch>,
 impl Cluster {
     /// Fetches once from partitions of one broker. A partition fails if its leader's epoch has changed. A broker that throttles the
     /// client may leave partitions out.
-    pub(crate) fn fetch(
+    pub(crate) async fn fetch(
         &mut self,
         asked: &[(TopicPartition, i64, Leader)],
         bytes: i32,
@@ -80,7 +80,7 @@ impl Cluster {
         for (partition, (_, _, leader)) in request.topics.iter_mut().flat_map(|topic| &mut topic.partitions).zip(asked) {
             partition.current_leader_epoch = leader.epoch;
         }
-        let response = self.client.ask(Target::Broker(leader.broker), &request)?;
+        let response = self.client.ask_async(Target::Broker(leader.broker), &request).await?;
         Failure::check(response.error_code, None, || "a fetch".to_owned())?;
         let (mut positions, mut answers) = (BTreeMap::from_iter(positions), BTreeMap::new());
         for topic in response.responses {
@@ -94,48 +94,55 @@ impl Cluster {
         Ok(answers)
     }
 
-    pub(crate) fn fetch_one(&mut self, at: &TopicPartition, offset: i64, bytes: i32) -> Result<Fetched> {
-        let leader = self.leader(at)?;
-        self.fetch(&[(at.clone(), offset, leader)], bytes)?.remove(at).unwrap_or_else(|| Err(passing(at)))
+    pub(crate) async fn fetch_one(&mut self, at: &TopicPartition, offset: i64, bytes: i32) -> Result<Fetched> {
+        let leader = self.leader(at).await?;
+        self.fetch(&[(at.clone(), offset, leader)], bytes).await?.remove(at).unwrap_or_else(|| Err(passing(at)))
     }
 
     /// At least one batch from an offset before the partition's end.
-    fn batches_from(&mut self, at: &TopicPartition, offset: i64, bytes: i32) -> Result<Fetched> {
-        let fetched = self.fetch_one(at, offset, bytes)?;
+    async fn batches_from(&mut self, at: &TopicPartition, offset: i64, bytes: i32) -> Result<Fetched> {
+        let fetched = self.fetch_one(at, offset, bytes).await?;
         if fetched.batches.is_empty() { Err(passing(format_args!("offset {offset} of {at}"))) } else { Ok(fetched) }
     }
 
     /// The batch that has this offset, or else the next one.
-    pub(crate) fn batch_at(&mut self, at: &TopicPartition, offset: i64) -> Result<Batch> {
-        Ok(self.batches_from(at, offset, 1)?.batches.swap_remove(0))
+    pub(crate) async fn batch_at(&mut self, at: &TopicPartition, offset: i64) -> Result<Batch> {
+        Ok(self.batches_from(at, offset, 1).await?.batches.swap_remove(0))
     }
 
-    /// The batches that have these offsets. Retries, and ends after an error.
-    pub(crate) fn batches(&mut self, at: &TopicPartition, offsets: Range<i64>) -> impl Iterator<Item = Result<Batch>> {
-        self.batches_in_responses(at, offsets).map(|found| found.map(|(batch, _)| batch))
+    /// The batches that have these offsets.
+    pub(crate) fn batches<'a>(&'a mut self, at: &'a TopicPartition, offsets: Range<i64>) -> Batches<'a> {
+        Batches { cluster: self, at, offsets, ready: VecDeque::new(), records: Bytes::new() }
+    }
+}
+
+/// Reads a range of offsets, batch by batch.
+pub(crate) struct Batches<'a> {
+    cluster: &'a mut Cluster,
+    at: &'a TopicPartition,
+    offsets: Range<i64>,
+    ready: VecDeque<Batch>,
+    records: Bytes,
+}
+
+impl Batches<'_> {
+    /// Retries, and ends after an error.
+    pub(crate) async fn next(&mut self) -> Result<Option<Batch>> {
+        if self.ready.is_empty() && !self.offsets.is_empty() {
+            let (at, from) = (self.at, std::mem::replace(&mut self.offsets.start, i64::MAX));
+            // The last response must not stay in memory beside the next one.
+            self.records = Bytes::new();
+            let fetched = self.cluster.retry(async |cluster| cluster.batches_from(at, from, FETCH_BYTES_MAX).await).await?;
+            (self.ready, self.records) = (fetched.batches.into(), fetched.records);
+        }
+        let Some(batch) = self.ready.pop_front() else { return Ok(None) };
+        self.offsets.start = batch.header.offset_end().0;
+        Ok((batch.header.base_offset.0 < self.offsets.end).then_some(batch))
     }
 
-    /// The same, and with each batch the records of its response, for [`Slices::push`].
-    pub(crate) fn batches_in_responses(
-        &mut self,
-        at: &TopicPartition,
-        mut offsets: Range<i64>,
-    ) -> impl Iterator<Item = Result<(Batch, Bytes)>> {
-        let (mut ready, mut records) = (VecDeque::<Batch>::new(), Bytes::new());
-        std::iter::from_fn(move || {
-            if ready.is_empty() && !offsets.is_empty() {
-                let from = std::mem::replace(&mut offsets.start, i64::MAX);
-                // The last response must not stay in memory beside the next one.
-                drop(std::mem::take(&mut records));
-                match self.retry(|cluster| cluster.batches_from(at, from, FETCH_BYTES_MAX)) {
-                    Ok(fetched) => (ready, records) = (fetched.batches.into(), fetched.records),
-                    Err(error) => return Some(Err(error)),
-                }
-            }
-            let batch = ready.pop_front()?;
-            offsets.start = batch.header.offset_end().0;
-            (batch.header.base_offset.0 < offsets.end).then(|| Ok((batch, records.clone())))
-        })
+    /// The records of the response with the last batch, for [`Slices::push`].
+    pub(crate) fn response(&self) -> Bytes {
+        self.records.clone()
     }
 }
 

@@ -128,17 +128,17 @@ pub(crate) enum Pending {
 
 impl Cluster {
     /// All groups with their offsets. It sends no FindCoordinator, which would create a topic in a cluster without groups.
-    pub(crate) fn groups(&mut self, pending: Pending) -> Result<Groups> {
-        self.groups_beside(pending, None)
+    pub(crate) async fn groups(&mut self, pending: Pending) -> Result<Groups> {
+        self.groups_beside(pending, None).await
     }
 
     /// The same. If there is an earlier listing, the share groups come from there.
-    pub(crate) fn groups_beside(&mut self, pending: Pending, earlier: Option<&Groups>) -> Result<Groups> {
-        let (coordinators, brokers) = (self.load_leaders(Some(&[CONSUMER_OFFSETS]))?, self.brokers()?);
+    pub(crate) async fn groups_beside(&mut self, pending: Pending, earlier: Option<&Groups>) -> Result<Groups> {
+        let (coordinators, brokers) = (self.load_leaders(Some(&[CONSUMER_OFFSETS])).await?, self.brokers().await?);
         let mut groups = Groups::new();
         for broker in &brokers {
             let (mut sharing, mut others) = (Vec::new(), Vec::new());
-            for listed in self.client.groups_at(*broker, &[], &[])? {
+            for listed in self.client.groups_at_async(*broker, &[], &[]).await? {
                 let is_share = listed.group_type.eq_ignore_ascii_case("share");
                 let has_members = !["Empty", "Dead"].contains(&listed.group_state.as_str());
                 if let Some(known) =
@@ -150,29 +150,33 @@ impl Cluster {
                 groups.insert(listed.group_id.to_string(), Group { is_share, has_members, ..Group::default() });
                 if is_share { sharing.push(listed.group_id) } else { others.push(listed.group_id) }
             }
-            others.chunks(GROUPS_PER_REQUEST).try_for_each(|ids| self.add_offsets(*broker, ids, pending, &mut groups))?;
-            sharing.chunks(GROUPS_PER_REQUEST).try_for_each(|ids| self.add_share_offsets(*broker, ids, &mut groups))?;
+            for ids in others.chunks(GROUPS_PER_REQUEST) {
+                self.add_offsets(*broker, ids, pending, &mut groups).await?;
+            }
+            for ids in sharing.chunks(GROUPS_PER_REQUEST) {
+                self.add_share_offsets(*broker, ids, &mut groups).await?;
+            }
         }
-        if earlier.is_none() && groups.values().any(|group| group.is_share) && self.may_be_old()? {
-            begin_new_partitions(&mut groups, self.topics(&Selection::default())?.values());
+        if earlier.is_none() && groups.values().any(|group| group.is_share) && self.may_be_old().await? {
+            begin_new_partitions(&mut groups, self.topics(&Selection::default()).await?.values());
         }
         // No broker lists the groups of a coordinator that is away or moves.
         let is_whole = coordinators.iter().all(|(at, leader)| brokers.contains(&leader.broker) || self.away.contains(at));
-        if is_whole && coordinators == self.load_leaders(Some(&[CONSUMER_OFFSETS]))? {
+        if is_whole && coordinators == self.load_leaders(Some(&[CONSUMER_OFFSETS])).await? {
             Ok(groups)
         } else {
             Err(passing("a group coordinator"))
         }
     }
 
-    fn add_offsets(&mut self, broker: i32, ids: &[Text], pending: Pending, groups: &mut Groups) -> Result<()> {
+    async fn add_offsets(&mut self, broker: i32, ids: &[Text], pending: Pending, groups: &mut Groups) -> Result<()> {
         let one = |id: &Text| offset_fetch::request::Groups { group_id: id.clone(), topics: None, ..Default::default() };
         let request = offset_fetch::Request {
             groups: ids.iter().map(one).collect(),
             require_stable: pending == Pending::Await,
             ..Default::default()
         };
-        for answer in self.client.ask(Target::Broker(broker), &request)?.groups {
+        for answer in self.client.ask_async(Target::Broker(broker), &request).await?.groups {
             check(answer.error_code, &answer.group_id)?;
             let group = groups.entry(answer.group_id.to_string()).or_default();
             for (topic, one) in answer.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |one| (topic, one))) {
@@ -184,11 +188,11 @@ impl Cluster {
     }
 
     /// `Client::share_offsets_at` hides the errors of single partitions, so a copy could lack their offsets.
-    fn add_share_offsets(&mut self, broker: i32, ids: &[Text], groups: &mut Groups) -> Result<()> {
+    async fn add_share_offsets(&mut self, broker: i32, ids: &[Text], groups: &mut Groups) -> Result<()> {
         let one = |id: &Text| describe_share::request::Groups { group_id: id.clone(), topics: None };
         // The last name asks Ottla for the exact start offsets. Kafka takes it for an unknown group.
         let request = describe_share::Request { groups: ids.iter().chain([&Text::from(SHARE_COUNTS)]).map(one).collect() };
-        let answers = self.client.ask(Target::Broker(broker), &request)?.groups;
+        let answers = self.client.ask_async(Target::Broker(broker), &request).await?.groups;
         let is_kafka = answers.iter().any(|answer| answer.group_id == SHARE_COUNTS);
         for answer in answers.into_iter().filter(|answer| answer.group_id != SHARE_COUNTS) {
             check(answer.error_code, &answer.group_id)?;
@@ -209,18 +213,22 @@ impl Cluster {
     }
 
     /// Sets the offsets of groups. Returns those that are in use, which keep their own offsets. Retries.
-    pub(crate) fn set_offsets(&mut self, groups: &Groups) -> Result<Vec<String>> {
+    pub(crate) async fn set_offsets(&mut self, groups: &Groups) -> Result<Vec<String>> {
         let mut in_use = Vec::new();
         for (id, group) in groups {
-            let outcome = self.retry(|cluster| {
-                let coordinator = Target::Broker(cluster.client.coordinator(id)?);
-                let codes = if group.is_share {
-                    cluster.alter_share(coordinator, id, group)
-                } else {
-                    cluster.commit(coordinator, id, group)
-                }?;
-                Ok(codes.into_iter().try_for_each(|code| Failure::check(code, None, || format!("the offsets of group {id}")))?)
-            });
+            let outcome = self
+                .retry(async |cluster| {
+                    let coordinator = Target::Broker(cluster.client.coordinator_async(id).await?);
+                    let codes = if group.is_share {
+                        cluster.alter_share(coordinator, id, group).await
+                    } else {
+                        cluster.commit(coordinator, id, group).await
+                    }?;
+                    Ok(codes
+                        .into_iter()
+                        .try_for_each(|code| Failure::check(code, None, || format!("the offsets of group {id}")))?)
+                })
+                .await;
             match outcome {
                 Err(error) if IN_USE.into_iter().any(|code| error.is(code)) => in_use.push(id.clone()),
                 outcome => outcome?,
@@ -230,7 +238,7 @@ impl Cluster {
     }
 
     /// Returns all error codes of the answer.
-    fn commit(&mut self, coordinator: Target, id: &str, group: &Group) -> Result<Vec<i16>> {
+    async fn commit(&mut self, coordinator: Target, id: &str, group: &Group) -> Result<Vec<i16>> {
         use offset_commit::request::{Partitions, Topics};
         let partition = |(number, (offset, metadata)): (&i32, &(i64, String))| Partitions {
             partition_index: *number,
@@ -245,16 +253,20 @@ impl Cluster {
         });
         let answer = self
             .client
-            .ask(coordinator, &offset_commit::Request { group_id: id.into(), topics: topics.collect(), ..Default::default() })?;
+            .ask_async(
+                coordinator,
+                &offset_commit::Request { group_id: id.into(), topics: topics.collect(), ..Default::default() },
+            )
+            .await?;
         Ok(answer.topics.iter().flat_map(|topic| &topic.partitions).map(|one| one.error_code).collect())
     }
 
     /// An offset beyond the end of its log becomes that end. The broker would refuse it.
-    fn alter_share(&mut self, coordinator: Target, id: &str, group: &Group) -> Result<Vec<i16>> {
+    async fn alter_share(&mut self, coordinator: Target, id: &str, group: &Group) -> Result<Vec<i16>> {
         use alter_share::request::{Partitions, Topics};
         let at = |name: &String, number: &i32| TopicPartition::new(&name.into(), *number);
         let places = group.offsets.iter().flat_map(|(name, all)| all.keys().map(move |number| at(name, number)));
-        let ends = self.offsets(&places.collect::<Vec<_>>(), LATEST)?;
+        let ends = self.offsets(&places.collect::<Vec<_>>(), LATEST).await?;
         let topics = group.offsets.iter().map(|(name, all)| {
             let partitions = all.iter().map(|(number, (offset, _))| Partitions {
                 partition_index: *number,
@@ -262,7 +274,8 @@ impl Cluster {
             });
             Topics { topic_name: name.into(), partitions: partitions.collect() }
         });
-        let answer = self.client.ask(coordinator, &alter_share::Request { group_id: id.into(), topics: topics.collect() })?;
+        let answer =
+            self.client.ask_async(coordinator, &alter_share::Request { group_id: id.into(), topics: topics.collect() }).await?;
         let codes = answer.responses.iter().flat_map(|topic| &topic.partitions).map(|one| one.error_code);
         Ok([answer.error_code].into_iter().chain(codes).collect())
     }

@@ -16,7 +16,7 @@ const COMMIT_MS: i32 = 15_000;
 
 impl Cluster {
     /// Sends the runs until each is committed or has failed, and returns the failures.
-    pub(crate) fn import_all(
+    pub(crate) async fn import_all(
         &mut self,
         runs: &mut BTreeMap<TopicPartition, ImportRun>,
     ) -> BTreeMap<TopicPartition, crate::error::Error> {
@@ -24,7 +24,7 @@ impl Cluster {
         loop {
             let mut led = BTreeMap::<i32, BTreeMap<TopicPartition, Vec<Bytes>>>::new();
             for (at, run) in runs.iter().filter(|(_, run)| !run.is_empty()) {
-                match self.leader(at) {
+                match self.leader(at).await {
                     _ if failed.contains_key(at) => {}
                     Ok(leader) => drop(led.entry(leader.broker).or_default().insert(at.clone(), run.records())),
                     Err(error) => drop(failed.insert(at.clone(), error)),
@@ -34,7 +34,7 @@ impl Cluster {
                 return failed;
             }
             for (broker, records) in led {
-                let answers = self.send(broker, &records);
+                let answers = self.send(broker, &records).await;
                 // A leader refuses the last partitions of a request with too many batches.
                 let has_progress = answers.values().any(Result::is_ok);
                 for (at, answer) in answers {
@@ -49,15 +49,17 @@ impl Cluster {
     }
 
     /// Imports one run, and returns the offset after it. Retries.
-    pub(crate) fn import(&mut self, at: &TopicPartition, run: ImportRun) -> Result<Offset> {
+    pub(crate) async fn import(&mut self, at: &TopicPartition, run: ImportRun) -> Result<Offset> {
         let (end, mut runs) = (run.end(), BTreeMap::from([(at.clone(), run)]));
-        self.retry(|cluster| cluster.import_all(&mut runs).remove(at).map_or(Ok(end), Err))
+        self.retry(async |cluster| cluster.import_all(&mut runs).await.remove(at).map_or(Ok(end), Err)).await
     }
 
     /// A run of markers that abort the open transactions of a partition with this end.
-    pub(crate) fn abort_markers(&mut self, at: &TopicPartition, end: Offset) -> Result<ImportRun> {
+    pub(crate) async fn abort_markers(&mut self, at: &TopicPartition, end: Offset) -> Result<ImportRun> {
         let mut run = ImportRun::new(end);
-        for open in self.client.producers(at, None)?.into_iter().filter(|producer| producer.current_txn_start_offset >= 0) {
+        for open in
+            self.client.producers_async(at, None).await?.into_iter().filter(|producer| producer.current_txn_start_offset >= 0)
+        {
             let producer_epoch = i16::try_from(open.producer_epoch).unwrap_or(i16::MAX);
             let marker = EndMarker { producer_id: open.producer_id, producer_epoch, coordinator_epoch: 0, is_commit: false };
             let mut batch = marker.to_batch(open.last_timestamp);
@@ -68,34 +70,39 @@ impl Cluster {
     }
 
     /// Ends the import of a partition with this end. Fails with INVALID_TXN_STATE if a transaction is open. Retries.
-    pub(crate) fn end_import(&mut self, at: &TopicPartition, end: Offset) -> Result<()> {
+    pub(crate) async fn end_import(&mut self, at: &TopicPartition, end: Offset) -> Result<()> {
         let records = BTreeMap::from([(at.clone(), vec![import_end(end)])]);
-        self.retry(|cluster| {
-            let leader = cluster.leader(at)?;
-            cluster.send(leader.broker, &records).into_values().try_for_each(|answer| answer.map(drop))
+        self.retry(async |cluster| {
+            let leader = cluster.leader(at).await?;
+            cluster.send(leader.broker, &records).await.into_values().try_for_each(|answer| answer.map(drop))
         })
+        .await
     }
 
     /// The same, but it aborts open transactions, whose coordinator stays behind. Returns the end after their markers.
-    pub(crate) fn abort_and_end_import(&mut self, at: &TopicPartition, end: Offset) -> Result<Offset> {
-        match self.end_import(at, end) {
+    pub(crate) async fn abort_and_end_import(&mut self, at: &TopicPartition, end: Offset) -> Result<Offset> {
+        match self.end_import(at, end).await {
             Err(error) if error.is(ErrorCode::InvalidTxnState) => {
-                let markers = self.abort_markers(at, end)?;
-                let end = self.import(at, markers)?;
-                self.end_import(at, end).map(|()| end)
+                let markers = self.abort_markers(at, end).await?;
+                let end = self.import(at, markers).await?;
+                self.end_import(at, end).await.map(|()| end)
             }
             outcome => outcome.map(|()| end),
         }
     }
 
     /// One request. Each partition gets the offset after the last batch that the leader has taken.
-    fn send(&mut self, broker: i32, records: &BTreeMap<TopicPartition, Vec<Bytes>>) -> BTreeMap<TopicPartition, Result<Offset>> {
+    async fn send(
+        &mut self,
+        broker: i32,
+        records: &BTreeMap<TopicPartition, Vec<Bytes>>,
+    ) -> BTreeMap<TopicPartition, Result<Offset>> {
         let data = |index, batches: &Vec<Bytes>| request::PartitionData { index, records: Some(batches.clone().into()) };
         let topics = TopicPartition::by_topic(records, data).into_iter();
         let topic_data =
             topics.map(|(name, partition_data)| request::TopicData { name, partition_data, ..Default::default() }).collect();
         let request = ProduceRequest { transactional_id: None, acks: Acks::All as i16, timeout_ms: COMMIT_MS, topic_data };
-        let mut answers = self.client.ask(Target::Broker(broker), &request).map(produce::read);
+        let mut answers = self.client.ask_async(Target::Broker(broker), &request).await.map(produce::read);
         let mut answer = |at: &TopicPartition| -> Result<Offset> {
             let end =
                 answers.as_mut().map_err(|failure| failure.clone())?.remove(at).ok_or_else(|| Failure::unmentioned(at))??;

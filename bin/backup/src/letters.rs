@@ -25,46 +25,48 @@ const FINALIZE: &str = "Run `ottla cluster finalize`, and then this command agai
 
 impl Cluster {
     /// The format level. Kafka has none. Retries.
-    fn level(&mut self) -> Result<Option<u16>> {
+    async fn level(&mut self) -> Result<Option<u16>> {
         let request = ApiVersionsRequest {
             client_software_name: "ottla".into(),
             client_software_version: env!("CARGO_PKG_VERSION").into(),
         };
-        let features = self.client.persist(|client| client.ask(Target::Any, &request))?.finalized_features;
+        let features =
+            self.client.persist_async(async |client| client.ask_async(Target::Any, &request).await).await?.finalized_features;
         Ok(features.iter().find(|it| it.name == *LEVEL_FEATURE).map(|it| it.max_version_level.unsigned_abs()))
     }
 
     /// Whether some brokers may be of release 0.2.
-    pub(crate) fn may_be_old(&mut self) -> Result<bool> {
-        Ok(self.level()?.is_some_and(|level| level < LETTER_USER_LEVEL))
+    pub(crate) async fn may_be_old(&mut self) -> Result<bool> {
+        Ok(self.level().await?.is_some_and(|level| level < LETTER_USER_LEVEL))
     }
 
     /// Fails if the cluster must be finalized before it takes an import of these topics, or these groups' dead letters.
     /// `needs_user` is that of [`Cluster::add_letters`].
-    pub(crate) fn require_level(
+    pub(crate) async fn require_level(
         &mut self,
         topics: &[Topic],
-        settings: impl FnOnce() -> Result<Vec<ResourceSettings>>,
+        settings: impl AsyncFnOnce() -> Result<Vec<ResourceSettings>>,
         needs_user: bool,
     ) -> Result<()> {
-        let level = self.level()?.unwrap_or(0);
+        let level = self.level().await?.unwrap_or(0);
         if level < REMOTE_LEVEL {
             return Err(format!("an import needs a newer format. {FINALIZE}").into());
         }
         if level >= LETTER_USER_LEVEL {
             return Ok(());
         }
-        let (mut groups, present) = (Vec::new(), self.topics(&Selection::default())?);
+        let (mut groups, present) = (Vec::new(), self.topics(&Selection::default()).await?);
         let takes_letters = |name: &String| {
             let topic = present.values().chain(topics).find(|topic| topic.name == *name);
             topic.is_some_and(|topic| topic.setting(TAKES_DEAD_LETTERS) == Some("true") && !topic.is_compacted())
         };
-        for ResourceSettings { kind, name, values } in settings()? {
+        for ResourceSettings { kind, name, values } in settings().await? {
             let copies = values.get(DEAD_LETTER_COPY).is_some_and(|copy| copy == "true");
             let has_user = values.contains_key(DEAD_LETTER_USER) || (needs_user && copies);
             // Below that level, a group can name only a topic that works.
             let is_broken = values.get(DEAD_LETTER_TOPIC).is_some_and(|topic| !topic.is_empty() && !takes_letters(topic));
-            if (has_user || is_broken) && !self.overrides(&Resource { kind, name: name.clone() })?.contains_key(DEAD_LETTER_TOPIC)
+            if (has_user || is_broken)
+                && !self.overrides(&Resource { kind, name: name.clone() }).await?.contains_key(DEAD_LETTER_TOPIC)
             {
                 groups.push(name);
             }
@@ -76,10 +78,10 @@ impl Cluster {
     }
 
     /// Adds the user to a group's settings. It is empty if the cluster hides it from this client.
-    pub(crate) fn read_letter_user(&mut self, group: &Resource, values: &mut Settings) -> Result<()> {
+    pub(crate) async fn read_letter_user(&mut self, group: &Resource, values: &mut Settings) -> Result<()> {
         if values.contains_key(DEAD_LETTER_TOPIC) {
             // One answer has all three, so that the user is the one of these values.
-            let rows = self.client.configs(group, &LETTER_SETTINGS.map(str::to_owned))?;
+            let rows = self.client.configs_async(group, &LETTER_SETTINGS.map(str::to_owned)).await?;
             values.retain(|name, _| !LETTER_SETTINGS.contains(&name.as_str()));
             values
                 .extend(rows.into_iter().map(|row| (row.name.to_string(), row.value.as_deref().unwrap_or_default().to_owned())));
@@ -88,10 +90,10 @@ impl Cluster {
     }
 
     /// Gives the groups their dead letters. Call it after the topics exist. With `needs_user`, copies without a user wait for one.
-    pub(crate) fn add_letters(&mut self, settings: &[ResourceSettings], needs_user: bool) -> Result<()> {
+    pub(crate) async fn add_letters(&mut self, settings: &[ResourceSettings], needs_user: bool) -> Result<()> {
         for settings in settings {
             let group = Resource { kind: settings.kind, name: settings.name.clone() };
-            let mut edits = self.letter_edits(settings)?;
+            let mut edits = self.letter_edits(settings).await?;
             let Some((_, topic)) = edits.first().copied() else { continue };
             if needs_user && let [_, (_, Some("true")), (_, user @ Some(""))] = &mut edits[..] {
                 *user = Some(NOBODY);
@@ -100,14 +102,17 @@ impl Cluster {
                     "the backup has no user for the dead letters of group {name}; they wait until one sets {DEAD_LETTER_TOPIC}"
                 ));
             }
-            match self.client.alter_configs(&group, &edits) {
+            match self.client.alter_configs_async(&group, &edits).await {
                 // The cluster may be below the level of users.
                 Err(failure) if failure.is(ErrorCode::InvalidConfig) && edits[2].1 == Some("") => {
-                    self.client.alter_configs(&group, &edits[..2]).map_err(|failure| format!("{failure} {FINALIZE}"))?;
+                    self.client
+                        .alter_configs_async(&group, &edits[..2])
+                        .await
+                        .map_err(|failure| format!("{failure} {FINALIZE}"))?;
                 }
                 outcome => outcome?,
             }
-            if let Err(failure) = self.client.check_configs(&group, &[(DEAD_LETTER_TOPIC, topic)])
+            if let Err(failure) = self.client.check_configs_async(&group, &[(DEAD_LETTER_TOPIC, topic)]).await
                 && failure.is(ErrorCode::InvalidConfig)
             {
                 warn(format!("dead letters will wait for their topic: {failure}"));
@@ -117,13 +122,16 @@ impl Cluster {
     }
 
     /// The topic, the copy and the user that a group is to get. A group that names a topic here gets nothing.
-    pub(crate) fn letter_edits<'a>(&mut self, settings: &'a ResourceSettings) -> Result<Vec<(&'static str, Option<&'a str>)>> {
+    pub(crate) async fn letter_edits<'a>(
+        &mut self,
+        settings: &'a ResourceSettings,
+    ) -> Result<Vec<(&'static str, Option<&'a str>)>> {
         let ResourceSettings { kind, name, values } = settings;
         let [topic, copy, user] = LETTER_SETTINGS.map(|setting| values.get(setting).map(String::as_str));
         if topic.or(copy).is_none() {
             return Ok(Vec::new());
         }
-        let present = self.overrides(&Resource { kind: *kind, name: name.clone() })?;
+        let present = self.overrides(&Resource { kind: *kind, name: name.clone() }).await?;
         let [own_topic, own_copy] = [DEAD_LETTER_TOPIC, DEAD_LETTER_COPY].map(|setting| present.get(setting).map(String::as_str));
         if own_topic.is_some() {
             if (own_topic, own_copy) != (topic, copy) {

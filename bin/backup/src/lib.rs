@@ -1,6 +1,9 @@
 //! `ottla backup` and `ottla adopt` copy topics with their offsets. Both are Kafka clients: they read batches with Fetch, and write
 //! them with the imports of `ottla_core::api::import`. Neither keeps state on its own machine, so both can be killed at any time.
 //!
+//! Each command is an async function, and so a state machine. It has no clock, socket, file or thread of its own, but asks its `host`.
+//! The binary gives it the machine (`real`), and `tests/moves` gives it two simulated clusters and a faulty store.
+//!
 //! | module | what |
 //! |---|---|
 //! | `backup` | from a cluster into a folder or a bucket, and back |
@@ -9,7 +12,8 @@
 //! | `target`, `import`, `origin` | creates and opens the topics of an import; writes their batches; names their sources |
 //! | `topics`, `groups`, `access`, `letters` | reads and writes all that is no record |
 //! | `cluster`, `fetch` | finds leaders, and reads whole batches |
-//! | `parallel`, `progress`, `error`, `limits` | threads, messages and bounds |
+//! | `host`, `real` | all that a command asks of its surroundings; the only file with I/O |
+//! | `parallel`, `progress`, `error`, `limits` | tasks, messages and bounds |
 
 #![forbid(unsafe_code)]
 
@@ -20,12 +24,15 @@ mod cluster;
 mod error;
 mod fetch;
 mod groups;
+#[doc(hidden)]
+pub mod host;
 mod import;
 mod letters;
 mod limits;
 mod origin;
 mod parallel;
 mod progress;
+mod real;
 mod target;
 mod tiered;
 mod topics;

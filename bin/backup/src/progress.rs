@@ -1,20 +1,18 @@
 //! Tells the user on standard error how far a command is, and warns.
 
+use crate::host::{self, say};
 use crate::parallel::locked;
 use ottla_client::printable;
-use std::collections::BTreeSet;
 use std::sync::Mutex;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 const LINE_INTERVAL: Duration = Duration::from_secs(2);
-/// After so many different warnings, earlier ones may appear again.
-const WARNINGS_KEPT: usize = 10_000;
 
 /// The progress of a task that several threads share. The caller chooses the unit of its steps.
 #[derive(Debug)]
 pub(crate) struct Progress {
     verb: &'static str,
-    began: Instant,
+    began: Duration,
     counts: Mutex<Counts>,
 }
 
@@ -28,7 +26,7 @@ struct Counts {
 
 impl Progress {
     pub(crate) fn new(verb: &'static str) -> Progress {
-        Progress { verb, began: Instant::now(), counts: Mutex::default() }
+        Progress { verb, began: host::now(), counts: Mutex::default() }
     }
 
     pub(crate) fn expect(&self, steps: u64) {
@@ -36,14 +34,14 @@ impl Progress {
     }
 
     pub(crate) fn advance(&self, steps: u64, bytes: u64) {
-        let (mut counts, elapsed) = (locked(&self.counts), self.began.elapsed());
+        let (mut counts, elapsed) = (locked(&self.counts), host::since(self.began));
         counts.steps += u128::from(steps);
         counts.bytes += bytes;
         if elapsed >= counts.shown_at + LINE_INTERVAL {
             counts.shown_at = elapsed;
             let percent = (100 * counts.steps / counts.steps_expected.max(1)).min(100);
             let rate = u64::try_from(u128::from(counts.bytes) * 1_000 / elapsed.as_millis()).unwrap_or(u64::MAX);
-            eprintln!("{percent}%: {} {}, {}/s", self.verb, size(counts.bytes), size(rate));
+            say!("{percent}%: {} {}, {}/s", self.verb, size(counts.bytes), size(rate));
         }
     }
 }
@@ -58,13 +56,5 @@ pub(crate) fn size(bytes: u64) -> String {
 
 /// Prints a warning once, however often a loop meets its cause.
 pub(crate) fn warn(sentence: String) {
-    static SHOWN: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
-    let mut shown = locked(&SHOWN);
-    if shown.len() >= WARNINGS_KEPT {
-        shown.clear();
-    }
-    if !shown.contains(&sentence) {
-        eprintln!("warning: {}", printable(&sentence));
-        shown.insert(sentence);
-    }
+    host::warn(&format!("warning: {}", printable(&sentence)));
 }

@@ -52,29 +52,31 @@ fn portable_settings(topic: &Topic) -> Settings {
 
 impl Cluster {
     /// Creates an empty copy of `source`, whose setting `ottla.import` is `origin`.
-    pub(crate) fn create_copy(&mut self, source: &Topic, origin: &str, replication: Replication) -> Result<Topic> {
+    pub(crate) async fn create_copy(&mut self, source: &Topic, origin: &str, replication: Replication) -> Result<Topic> {
         let all = DescribeClusterRequest { include_fenced_brokers: true, ..Default::default() };
-        let brokers = self.client.persist(|client| client.ask(Target::Any, &all))?.brokers.len();
+        let brokers = self.client.persist_async(async |client| client.ask_async(Target::Any, &all).await).await?.brokers.len();
         if replication.replication_factor.is_none() && brokers < source.replicas {
             warn(format!("the cluster has only {brokers} broker(s), so some topics get fewer replicas than they had"));
         }
         let replication_factor = replication.replication_factor.unwrap_or(source.replicas.min(brokers).try_into().unwrap_or(-1));
         let configs = vec![create_topics::request::Configs { name: IMPORT_SETTING.into(), value: Some(origin.into()) }];
         let (name, num_partitions) = (source.name.as_str().into(), source.partitions);
-        self.client.create_topic(create_topics::request::Topics {
-            name,
-            num_partitions,
-            replication_factor,
-            configs,
-            ..Default::default()
-        })?;
-        self.topic(&source.name)
+        self.client
+            .create_topic_async(create_topics::request::Topics {
+                name,
+                num_partitions,
+                replication_factor,
+                configs,
+                ..Default::default()
+            })
+            .await?;
+        self.topic(&source.name).await
     }
 
     /// Gives a copy the partitions and the settings of its source.
-    pub(crate) fn align(&mut self, source: &Topic, copy: &Topic) -> Result<()> {
+    pub(crate) async fn align(&mut self, source: &Topic, copy: &Topic) -> Result<()> {
         if copy.partitions < source.partitions {
-            self.client.create_partitions(&copy.name, source.partitions, None)?;
+            self.client.create_partitions_async(&copy.name, source.partitions, None).await?;
         }
         let wanted = portable_settings(source);
         let differs = |(name, value): &(&String, &String)| {
@@ -84,13 +86,13 @@ impl Cluster {
         let set = wanted.iter().filter(differs).map(|(name, value)| (name.as_str(), Some(value.as_str())));
         let gone = copy.settings.iter().filter(|(name, value)| !wanted.contains_key(*name) && portable(name, value).is_ok());
         let mut edits: Vec<_> = set.chain(gone.map(|(name, _)| (name.as_str(), None))).collect();
-        let mut alter = |edits: &[(&str, Option<&str>)]| {
-            if edits.is_empty() { Ok(()) } else { self.client.alter_configs(&Resource::topic(&copy.name), edits) }
+        let mut alter = async |edits: &[(&str, Option<&str>)]| {
+            if edits.is_empty() { Ok(()) } else { self.client.alter_configs_async(&Resource::topic(&copy.name), edits).await }
         };
-        match alter(&edits) {
+        match alter(&edits).await {
             Err(failure) if !failure.may_pass() && edits.iter().any(|(name, _)| is_of_tiers(name)) => {
                 edits.retain(|(name, _)| !is_of_tiers(name));
-                alter(&edits)?;
+                alter(&edits).await?;
                 warn(format!("topic {} keeps all its records on the brokers' disks: {failure}", copy.name));
                 Ok(())
             }
@@ -99,7 +101,7 @@ impl Cluster {
     }
 
     /// Opens topics whose imports have ended. One request opens them all, so that a killed command leaves no mix.
-    pub(crate) fn open(&mut self, topics: &[&str]) -> Result<()> {
+    pub(crate) async fn open(&mut self, topics: &[&str]) -> Result<()> {
         let Some(last) = topics.last() else { return Ok(()) };
         let resource = |name: &&str| alter::request::Resources {
             resource_type: Resource::TOPIC,
@@ -107,28 +109,30 @@ impl Cluster {
             configs: vec![alter::request::Configs { name: IMPORT_SETTING.into(), config_operation: DELETE, value: None }],
         };
         let request = alter::Request { resources: topics.iter().map(resource).collect(), validate_only: false };
-        self.client.persist(|client| {
-            let answers = client.ask(Target::Any, &request)?.responses;
-            answers.iter().try_for_each(|it| {
-                Failure::check(it.error_code, it.error_message.as_ref(), || format!("topic {}", it.resource_name))
+        self.client
+            .persist_async(async |client| {
+                let answers = client.ask_async(Target::Any, &request).await?.responses;
+                answers.iter().try_for_each(|it| {
+                    Failure::check(it.error_code, it.error_message.as_ref(), || format!("topic {}", it.resource_name))
+                })
             })
-        })?;
-        if let Err(error) = self.retry(|cluster| cluster.check_known_as_open(last)) {
+            .await?;
+        if let Err(error) = self.retry(async |cluster| cluster.check_known_as_open(last).await).await {
             warn(format!("the topics are open, but a broker may refuse producers until it hears of that: {error}"));
         }
         Ok(())
     }
 
-    fn check_known_as_open(&mut self, topic: &str) -> Result<()> {
+    async fn check_known_as_open(&mut self, topic: &str) -> Result<()> {
         let resource = describe_configs::request::Resources {
             resource_type: Resource::TOPIC,
             resource_name: topic.into(),
             configuration_keys: None,
         };
         let request = describe_configs::Request { resources: vec![resource], ..Default::default() };
-        for broker in self.brokers()? {
+        for broker in self.brokers().await? {
             // A broker that is down reads the change before it answers clients again.
-            let Ok(answer) = self.client.ask(Target::Broker(broker), &request) else { continue };
+            let Ok(answer) = self.client.ask_async(Target::Broker(broker), &request).await else { continue };
             if answer.results.iter().flat_map(|it| &it.configs).any(|config| config.name == IMPORT_SETTING) {
                 return Err(passing(format_args!("broker {broker}")));
             }

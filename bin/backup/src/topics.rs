@@ -89,22 +89,22 @@ impl Topic {
 
 impl Cluster {
     /// The selected topics by name, without those of coordinators. Retries.
-    pub(crate) fn topics(&mut self, selection: &Selection) -> Result<BTreeMap<String, Topic>> {
-        self.retry(|cluster| cluster.describe(None, selection))
+    pub(crate) async fn topics(&mut self, selection: &Selection) -> Result<BTreeMap<String, Topic>> {
+        self.retry(async |cluster| cluster.describe(None, selection).await).await
     }
 
     /// One topic. Retries, also while it is unknown.
-    pub(crate) fn topic(&mut self, name: &str) -> Result<Topic> {
-        let found = self.retry(|cluster| cluster.describe(Some(&[name]), &Selection::default()))?.remove(name);
+    pub(crate) async fn topic(&mut self, name: &str) -> Result<Topic> {
+        let found = self.retry(async |cluster| cluster.describe(Some(&[name]), &Selection::default()).await).await?.remove(name);
         found.ok_or_else(|| Failure::unmentioned(name).into())
     }
 
-    fn describe(&mut self, names: Option<&[&str]>, selection: &Selection) -> Result<BTreeMap<String, Topic>> {
-        let (mut listed, mut topics) = (self.client.topics(names)?.0, BTreeMap::new());
+    async fn describe(&mut self, names: Option<&[&str]>, selection: &Selection) -> Result<BTreeMap<String, Topic>> {
+        let (mut listed, mut topics) = (self.client.topics_async(names).await?.0, BTreeMap::new());
         listed.retain(|topic| !topic.is_internal && !is_internal_topic(&topic.name) && selection.has(&topic.name));
         for listed in listed.chunks(TOPICS_PER_REQUEST) {
             let names: Vec<&str> = listed.iter().map(|topic| topic.name.as_str()).collect();
-            let described = self.client.configs_of_topics(&names, &[])?;
+            let described = self.client.configs_of_topics_async(&names, &[]).await?;
             for one in listed {
                 one.failure.clone().map_or(Ok(()), Err)?;
                 let about = || format!("the settings of topic {}", one.name);

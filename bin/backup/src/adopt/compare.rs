@@ -4,9 +4,8 @@
 //! key, or its transaction was aborted. Otherwise the copy has missed a tombstone, because the command was away for too long.
 
 use super::survey::Clusters;
-use crate::cluster::Cluster;
 use crate::error::Result;
-use crate::fetch::Batch;
+use crate::fetch::{Batch, Batches};
 use crate::limits::WATCHED_KEYS_MAX;
 use crate::progress::{Progress, warn};
 use crate::topics::Topic;
@@ -63,13 +62,13 @@ fn digests(Batch { header, bytes }: &Batch) -> Result<Vec<Digest>> {
 
 impl Clusters {
     /// Checks once that the original still has the copy's last batch.
-    pub(super) fn position(&mut self, at: &TopicPartition) -> Result<Position> {
+    pub(super) async fn position(&mut self, at: &TopicPartition) -> Result<Position> {
         // In the other order, a copy that grows meanwhile would seem longer than its original.
-        let (copy, original) = (self.target.extent(at)?, self.source.extent(at)?);
+        let (copy, original) = (self.target.extent(at).await?, self.source.extent(at).await?);
         let last = copy.end - 1;
         let divergence = if original.end < copy.end {
             Some(format!("the source was truncated: it ends at offset {}, but the copy at {}", original.end, copy.end))
-        } else if copy.contains(&last) && original.contains(&last) && !self.have_same_batch(at, last)? {
+        } else if copy.contains(&last) && original.contains(&last) && !self.have_same_batch(at, last).await? {
             Some(format!("the source was truncated: it has another record than the copy at offset {last}"))
         } else {
             None
@@ -77,8 +76,8 @@ impl Clusters {
         Ok(Position { original, copy, divergence })
     }
 
-    fn have_same_batch(&mut self, at: &TopicPartition, offset: i64) -> Result<bool> {
-        let (ours, theirs) = (self.target.batch_at(at, offset)?, self.source.batch_at(at, offset)?);
+    async fn have_same_batch(&mut self, at: &TopicPartition, offset: i64) -> Result<bool> {
+        let (ours, theirs) = (self.target.batch_at(at, offset).await?, self.source.batch_at(at, offset).await?);
         if theirs.header.base_offset.0 > offset || ours.header.record_count == 0 || theirs.header.record_count == 0 {
             return Ok(true);
         }
@@ -89,8 +88,8 @@ impl Clusters {
     }
 
     /// Compares all offsets that both clusters have. Returns the number of equal records, or the first difference. Retries.
-    pub(super) fn compare(&mut self, topic: &Topic, at: &TopicPartition, progress: &Progress) -> Result<Verdict> {
-        let Position { original, copy, divergence } = self.retry(|clusters| clusters.position(at))?;
+    pub(super) async fn compare(&mut self, topic: &Topic, at: &TopicPartition, progress: &Progress) -> Result<Verdict> {
+        let Position { original, copy, divergence } = self.retry(async |clusters| clusters.position(at).await).await?;
         if let Some(divergence) = divergence {
             return Ok(Err(divergence));
         }
@@ -98,12 +97,15 @@ impl Clusters {
             return Ok(Err(format!("the copy begins at offset {}, but the source at {}", copy.start, original.start)));
         }
         let (offsets, mut keys) = (original.start..copy.end, topic.is_compacted().then(Unmatched::default));
-        let (ours, theirs) =
-            (records(&mut self.target, at, offsets.clone(), Some(progress)), records(&mut self.source, at, offsets, None));
-        let verdict = merge(ours, theirs, keys.as_mut())?;
+        let mut ours = Records::new(self.target.batches(at, offsets.clone()), Some(progress));
+        let mut theirs = Records::new(self.source.batches(at, offsets), None);
+        let verdict = merge(async || ours.next().await, async || theirs.next().await, keys.as_mut()).await?;
         let Some(mut keys) = keys.filter(|keys| verdict.is_ok() && !keys.offsets.is_empty()) else { return Ok(verdict) };
-        let end = self.source.retry(|source| source.extent(at))?.end;
-        records(&mut self.source, at, copy.end..end, None).try_for_each(|digest| digest.map(|digest| keys.pass(&digest)))?;
+        let end = self.source.retry(async |source| source.extent(at).await).await?.end;
+        let mut later = Records::new(self.source.batches(at, copy.end..end), None);
+        while let Some(digest) = later.next().await? {
+            keys.pass(&digest);
+        }
         Ok(keys.first().map_or(verdict, |offset| {
             Err(format!("only one cluster has the key at offset {offset}: the copy has missed a deletion"))
         }))
@@ -112,27 +114,38 @@ impl Clusters {
 
 pub(super) type Verdict = std::result::Result<u64, String>;
 
-fn records(
-    cluster: &mut Cluster,
-    at: &TopicPartition,
-    offsets: Range<i64>,
-    progress: Option<&Progress>,
-) -> impl Iterator<Item = Result<Digest>> {
-    cluster.batches(at, offsets).flat_map(move |batch| {
-        if let (Ok(batch), Some(progress)) = (&batch, progress) {
-            progress.advance(u64::from(batch.header.last_offset_delta.unsigned_abs()) + 1, batch.bytes.len() as u64);
+/// Reads batches, record by record.
+struct Records<'a> {
+    batches: Batches<'a>,
+    ready: std::vec::IntoIter<Digest>,
+    progress: Option<&'a Progress>,
+}
+
+impl<'a> Records<'a> {
+    fn new(batches: Batches<'a>, progress: Option<&'a Progress>) -> Records<'a> {
+        Records { batches, ready: Vec::new().into_iter(), progress }
+    }
+
+    async fn next(&mut self) -> Result<Option<Digest>> {
+        while self.ready.len() == 0
+            && let Some(batch) = self.batches.next().await?
+        {
+            if let Some(progress) = self.progress {
+                progress.advance(u64::from(batch.header.last_offset_delta.unsigned_abs()) + 1, batch.bytes.len() as u64);
+            }
+            self.ready = digests(&batch)?.into_iter();
         }
-        batch.and_then(|batch| digests(&batch)).map_or_else(|error| vec![Err(error)], |all| all.into_iter().map(Ok).collect())
-    })
+        Ok(self.ready.next())
+    }
 }
 
 /// Walks through both logs in the order of their offsets. Only a compacted topic has `keys`.
-fn merge(
-    mut ours: impl Iterator<Item = Result<Digest>>,
-    mut theirs: impl Iterator<Item = Result<Digest>>,
+async fn merge(
+    mut ours: impl AsyncFnMut() -> Result<Option<Digest>>,
+    mut theirs: impl AsyncFnMut() -> Result<Option<Digest>>,
     mut keys: Option<&mut Unmatched>,
 ) -> Result<Verdict> {
-    let (mut our, mut their, mut equal) = (ours.next().transpose()?, theirs.next().transpose()?, 0);
+    let (mut our, mut their, mut equal) = (ours().await?, theirs().await?, 0);
     while let Some(next) = our.into_iter().chain(their).min_by_key(|digest| digest.offset) {
         let [is_ours, is_theirs] = [our, their].map(|digest| digest.is_some_and(|digest| digest.offset == next.offset));
         match &mut keys {
@@ -143,10 +156,10 @@ fn merge(
         }
         equal += u64::from(our == their && matches!(next.kind, Kind::Record { .. }));
         if is_ours {
-            our = ours.next().transpose()?;
+            our = ours().await?;
         }
         if is_theirs {
-            their = theirs.next().transpose()?;
+            their = theirs().await?;
         }
     }
     Ok(Ok(equal))
@@ -196,6 +209,14 @@ impl Unmatched {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn merge(
+        mut ours: impl Iterator<Item = Result<Digest>>,
+        mut theirs: impl Iterator<Item = Result<Digest>>,
+        keys: Option<&mut Unmatched>,
+    ) -> Result<Verdict> {
+        crate::real::run(super::merge(async || ours.next().transpose(), async || theirs.next().transpose(), keys))
+    }
 
     /// One letter for each offset: a record with this key, its tombstone in capitals, `x` in a transaction, `!` its abort, `.` a gap.
     fn log(text: &str) -> impl Iterator<Item = Result<Digest>> {

@@ -8,15 +8,16 @@ use super::survey::{Clusters, REMEDY, Survey};
 use crate::cluster::{Cluster, Leader, passing};
 use crate::error::{Error, Result};
 use crate::fetch::Fetched;
+use crate::host::{self, say};
 use crate::limits::FETCH_BYTES_MAX;
-use crate::parallel::join;
+use crate::parallel::both;
 use crate::progress::warn;
 use ottla_client::TopicPartition;
 use ottla_core::ids::Offset;
 use ottla_core::protocol::ErrorCode;
 use ottla_core::record::ImportRun;
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
 const BUSY_TURNS: usize = 32;
@@ -52,18 +53,18 @@ pub(super) struct Copier {
     share: Share,
     cursors: BTreeMap<TopicPartition, Cursor>,
     /// Since when a partition fails.
-    failing: BTreeMap<TopicPartition, Instant>,
+    failing: BTreeMap<TopicPartition, Duration>,
     pub stopped: BTreeSet<TopicPartition>,
     /// The batches of the last response.
     runs: BTreeMap<TopicPartition, ImportRun>,
-    retry_at: Instant,
+    retry_at: Duration,
     rounds: usize,
 }
 
 impl Copier {
     pub(super) fn new(clusters: Clusters) -> Copier {
         let (share, cursors, failing, stopped, runs) = Default::default();
-        Copier { clusters, share, cursors, failing, stopped, runs, retry_at: Instant::now(), rounds: 0 }
+        Copier { clusters, share, cursors, failing, stopped, runs, retry_at: host::now(), rounds: 0 }
     }
 
     pub(super) fn assign(&mut self, share: &Share) {
@@ -78,18 +79,18 @@ impl Copier {
     }
 
     /// Fetches from each of the source's brokers. Returns the bytes that it got.
-    pub(super) fn round(&mut self) -> u64 {
-        self.find_places();
+    pub(super) async fn round(&mut self) -> u64 {
+        self.find_places().await;
         let brokers: BTreeSet<i32> = self.cursors.values().map(|cursor| cursor.leader.broker).collect();
         if brokers.is_empty() {
-            std::thread::sleep(RETRY_PAUSE / 5);
+            host::sleep(RETRY_PAUSE / 5).await;
         }
         self.rounds += 1;
         let mut total = 0;
         for broker in brokers {
             // An idle broker makes a Fetch wait, so a busy one gets several turns.
             for _ in 0..BUSY_TURNS {
-                let bytes = self.step(broker);
+                let bytes = self.step(broker).await;
                 total += bytes;
                 if bytes < u64::from(FETCH_BYTES_MAX.unsigned_abs() / 8) {
                     break;
@@ -99,31 +100,31 @@ impl Copier {
         total
     }
 
-    fn find_places(&mut self) {
-        if self.cursors.len() + self.stopped.len() == self.share.len() || Instant::now() < self.retry_at {
+    async fn find_places(&mut self) {
+        if self.cursors.len() + self.stopped.len() == self.share.len() || host::now() < self.retry_at {
             return;
         }
         self.clusters.forget_leaders();
         let lost = self.share.keys().filter(|at| !self.cursors.contains_key(at) && !self.stopped.contains(at));
         for at in lost.cloned().collect::<Vec<_>>() {
-            if let Err(error) = self.find_place(&at) {
+            if let Err(error) = self.find_place(&at).await {
                 self.fail(&at, &error);
             }
         }
-        self.retry_at = Instant::now() + RETRY_PAUSE;
+        self.retry_at = host::now() + RETRY_PAUSE;
     }
 
-    fn find_place(&mut self, at: &TopicPartition) -> Result<()> {
-        let leader = self.clusters.source.leader(at)?;
-        if (leader.topic_id.to_string(), self.clusters.target.leader(at)?.topic_id.to_string()) != self.share[at] {
+    async fn find_place(&mut self, at: &TopicPartition) -> Result<()> {
+        let leader = self.clusters.source.leader(at).await?;
+        if (leader.topic_id.to_string(), self.clusters.target.leader(at).await?.topic_id.to_string()) != self.share[at] {
             // The next survey reports the new topic.
             return Err(passing(at));
         }
-        let Position { original, copy, divergence } = self.clusters.position(at)?;
+        let Position { original, copy, divergence } = self.clusters.position(at).await?;
         if let Some(why) = divergence {
             // A former leader may report an old end, but it refuses a Fetch in the present epoch.
-            self.clusters.source.fetch_one(at, original.end, 1)?;
-            eprintln!("error: {at} has stopped: {why}; {REMEDY}");
+            self.clusters.source.fetch_one(at, original.end, 1).await?;
+            say!("error: {at} has stopped: {why}; {REMEDY}");
             self.stopped.insert(at.clone());
             return Ok(());
         }
@@ -133,31 +134,29 @@ impl Copier {
             let first = if original.is_empty() {
                 original.start
             } else {
-                self.clusters.source.batch_at(at, original.start)?.header.base_offset.0
+                self.clusters.source.batch_at(at, original.start).await?.header.base_offset.0
             };
-            end = skip_deleted(&mut self.clusters.target, at, end, Offset(first.min(original.start)))?;
+            end = skip_deleted(&mut self.clusters.target, at, end, Offset(first.min(original.start))).await?;
         }
         self.cursors.insert(at.clone(), Cursor { leader, start: original.start, copy_start: copy.start, end });
         Ok(())
     }
 
-    fn step(&mut self, broker: i32) -> u64 {
+    async fn step(&mut self, broker: i32) -> u64 {
         let led = self.cursors.iter().filter(|(_, cursor)| cursor.leader.broker == broker);
         let mut asked: Vec<_> = led.map(|(at, cursor)| (at.clone(), cursor.end.0.max(cursor.start), cursor.leader)).collect();
         // A broker fills its response from the first partition on.
         let first = self.rounds.checked_rem(asked.len()).unwrap_or(0);
         asked.rotate_left(first);
         let (Clusters { source, target }, mut runs) = (&mut self.clusters, std::mem::take(&mut self.runs));
-        let (failures, answers) = std::thread::scope(|scope| {
-            let fetching = scope.spawn(|| fetch_originals(source, &asked));
-            (target.import_all(&mut runs), join(fetching))
-        });
+        let (failures, answers) =
+            both(async || target.import_all(&mut runs).await, async || fetch_originals(source, &asked).await).await;
         self.failing.retain(|at, _| failures.contains_key(at) || !runs.contains_key(at));
         failures.iter().for_each(|(at, error)| self.fail(at, error));
         let answers = answers.unwrap_or_else(|error| asked.into_iter().map(|(at, ..)| (at, Err(error.clone()))).collect());
         let mut bytes = 0;
         for (at, answer) in answers {
-            match answer.and_then(|fetched| self.take(&at, fetched)) {
+            match self.take(&at, answer).await {
                 Ok(taken) => bytes += taken,
                 Err(error) => self.fail(&at, &error),
             }
@@ -166,11 +165,12 @@ impl Copier {
     }
 
     /// Follows the original's start, and makes the next run. The copy has all earlier runs.
-    fn take(&mut self, at: &TopicPartition, fetched: Fetched) -> Result<u64> {
+    async fn take(&mut self, at: &TopicPartition, answer: Result<Fetched>) -> Result<u64> {
+        let fetched = answer?;
         let Some(cursor) = self.cursors.get_mut(at) else { return Ok(0) };
         cursor.start = cursor.start.max(fetched.log_start);
         if cursor.copy_start < cursor.start && cursor.start <= cursor.end.0 {
-            cursor.copy_start = self.clusters.target.client.delete_records(&at.topic, at.partition, cursor.start)?;
+            cursor.copy_start = self.clusters.target.client.delete_records_async(&at.topic, at.partition, cursor.start).await?;
         }
         let (mut run, bytes) = (ImportRun::new(cursor.end), fetched.batches.iter().map(|batch| batch.bytes.len() as u64).sum());
         fetched.batches.into_iter().try_for_each(|batch| run.push(&batch.header, batch.bytes))?;
@@ -182,23 +182,23 @@ impl Copier {
     fn fail(&mut self, at: &TopicPartition, error: &Error) {
         self.cursors.remove(at);
         let may_pass = matches!(error, Error::Cluster(failure) if failure.may_pass()) || error.is(ErrorCode::OffsetOutOfRange);
-        if self.failing.entry(at.clone()).or_insert_with(Instant::now).elapsed() >= QUIET_FAILURES || !may_pass {
+        if host::since(*self.failing.entry(at.clone()).or_insert_with(host::now)) >= QUIET_FAILURES || !may_pass {
             warn(format!("{at} waits: {error}"));
         }
     }
 }
 
 /// Fetches, and then makes sure that the names still stand for the same topics.
-fn fetch_originals(
+async fn fetch_originals(
     source: &mut Cluster,
     asked: &[(TopicPartition, i64, Leader)],
 ) -> Result<BTreeMap<TopicPartition, Result<Fetched>>> {
-    let mut answers = source.fetch(asked, FETCH_BYTES_MAX)?;
+    let mut answers = source.fetch(asked, FETCH_BYTES_MAX).await?;
     let has_batches = |at: &TopicPartition| matches!(answers.get(at), Some(Ok(fetched)) if !fetched.batches.is_empty());
     let read: Vec<_> = asked.iter().filter(|(at, ..)| has_batches(at)).collect();
     if !read.is_empty() {
         let names: BTreeSet<&str> = read.iter().map(|(at, ..)| at.topic.as_str()).collect();
-        let leaders = source.load_leaders(Some(&Vec::from_iter(names)))?;
+        let leaders = source.load_leaders(Some(&Vec::from_iter(names))).await?;
         let changed = read.iter().filter(|(at, _, leader)| leaders.get(at).is_none_or(|now| now.topic_id != leader.topic_id));
         answers.extend(changed.map(|(at, ..)| (at.clone(), Err(passing(at)))));
     }
@@ -207,8 +207,9 @@ fn fetch_originals(
 
 /// Moves a copy's end over records that the source has deleted. The markers of its open transactions may have been among them,
 /// so it aborts these. That hides only records before the new start. If the markers don't fit, `finish` reports a transaction that stays open.
-fn skip_deleted(target: &mut Cluster, at: &TopicPartition, end: Offset, next: Offset) -> Result<Offset> {
-    let mut run = Some(target.abort_markers(at, end)?).filter(|run| run.end() <= next).unwrap_or_else(|| ImportRun::new(end));
+async fn skip_deleted(target: &mut Cluster, at: &TopicPartition, end: Offset, next: Offset) -> Result<Offset> {
+    let mut run =
+        Some(target.abort_markers(at, end).await?).filter(|run| run.end() <= next).unwrap_or_else(|| ImportRun::new(end));
     run.skip_to(next)?;
-    target.import(at, run)
+    target.import(at, run).await
 }

@@ -4,6 +4,7 @@ use super::survey::{Clusters, Options, Survey};
 use crate::cluster::Cluster;
 use crate::error::Result;
 use crate::groups::Pending;
+use crate::host;
 use crate::letters::LETTER_SETTINGS;
 use crate::target::portable;
 use crate::topics::Topic;
@@ -15,24 +16,24 @@ use ottla_tools::cli::output::{Report, Section};
 /// Things that stay behind, each with the reason.
 type Findings = Vec<(String, String)>;
 
-pub(super) fn run(options: &Options, print: &Print) -> Result<()> {
+pub(super) async fn run(options: &Options, print: &Print) -> Result<()> {
     let mut clusters = options.clusters();
-    clusters.target.require_super_user()?;
-    let survey = clusters.survey(&options.selection)?;
+    clusters.target.require_super_user().await?;
+    let survey = clusters.survey(&options.selection).await?;
     options.selection.check("the source", survey.originals())?;
     let (mut topics, mut findings) = (Section::new("topics", &["topic", "partitions", "offsets"]), of_topics(&survey));
     for topic in survey.new.iter().chain(survey.followed.iter().map(|pair| &pair.original)) {
-        match clusters.source.retry(|source| readable_offsets(source, topic)) {
+        match clusters.source.retry(async |source| readable_offsets(source, topic).await).await {
             Ok(offsets) => topics.row(vec![topic.name.as_str().into(), topic.partitions.into(), offsets.into()]),
             Err(error) => findings.push((format!("topic {}", topic.name), error.to_string())),
         }
     }
     for (what, found) in [
-        ("users", of_users(&mut clusters)),
-        ("ACLs", of_acls(&mut clusters)),
-        ("groups", of_groups(&mut clusters)),
-        ("quotas", clusters.source.quotas().map(|_| Findings::new())),
-        ("settings", of_settings(&mut clusters)),
+        ("users", of_users(&mut clusters).await),
+        ("ACLs", of_acls(&mut clusters).await),
+        ("groups", of_groups(&mut clusters).await),
+        ("quotas", clusters.source.quotas().await.map(|_| Findings::new())),
+        ("settings", of_settings(&mut clusters).await),
     ] {
         findings.extend(found.unwrap_or_else(|error| vec![(what.to_owned(), error.to_string())]));
     }
@@ -42,16 +43,15 @@ pub(super) fn run(options: &Options, print: &Print) -> Result<()> {
     findings.into_iter().for_each(|(what, why)| behind.row(vec![what.into(), why.into()]));
     report.add(topics);
     report.add(behind);
-    Ok(print.report(&report)?)
+    host::report(print, &report)
 }
 
 /// The first batch of a partition shows whether the user may read it, and whether its format is too old.
-fn readable_offsets(source: &mut Cluster, topic: &Topic) -> Result<i64> {
-    let extents = source.extents(&topic.partitions().collect::<Vec<_>>())?;
-    extents
-        .iter()
-        .filter(|(_, extent)| !extent.is_empty())
-        .try_for_each(|(at, extent)| source.batch_at(at, extent.start).map(drop))?;
+async fn readable_offsets(source: &mut Cluster, topic: &Topic) -> Result<i64> {
+    let extents = source.extents(&topic.partitions().collect::<Vec<_>>()).await?;
+    for (at, extent) in extents.iter().filter(|(_, extent)| !extent.is_empty()) {
+        source.batch_at(at, extent.start).await?;
+    }
     Ok(extents.values().map(|extent| extent.end - extent.start).fold(0, i64::saturating_add))
 }
 
@@ -76,20 +76,22 @@ fn of_topics(survey: &Survey) -> Findings {
     findings
 }
 
-pub(super) fn of_users(Clusters { source, target }: &mut Clusters) -> Result<Findings> {
-    let present = target.client.users()?;
-    let missing = source.client.users()?.into_keys().filter(|user| !present.contains_key(user));
+pub(super) async fn of_users(Clusters { source, target }: &mut Clusters) -> Result<Findings> {
+    let present = target.client.users_async().await?;
+    let missing = source.client.users_async().await?.into_keys().filter(|user| !present.contains_key(user));
     Ok(missing.map(|user| (format!("user {user}"), "Kafka shows no passwords; run `ottla user create`".into())).collect())
 }
 
-fn of_acls(Clusters { source, target }: &mut Clusters) -> Result<Findings> {
-    let count = source.acls()?.map_or(0, |acls| acls.len());
-    let is_lost = count > 0 && target.acls()?.is_none();
+async fn of_acls(Clusters { source, target }: &mut Clusters) -> Result<Findings> {
+    let count = source.acls().await?.map_or(0, |acls| acls.len());
+    let is_lost = count > 0 && target.acls().await?.is_none();
     Ok(Vec::from_iter(is_lost.then(|| (format!("{count} ACLs"), "Ottla's brokers don't set authorizer.class.name".into()))))
 }
 
-fn of_groups(clusters: &mut Clusters) -> Result<Findings> {
-    let (groups, present) = clusters.retry(|it| Ok((it.source.groups(Pending::Ignore)?, it.target.groups(Pending::Ignore)?)))?;
+async fn of_groups(clusters: &mut Clusters) -> Result<Findings> {
+    let (groups, present) = clusters
+        .retry(async |it| Ok((it.source.groups(Pending::Ignore).await?, it.target.groups(Pending::Ignore).await?)))
+        .await?;
     let findings = groups.iter().filter_map(|(id, group)| {
         if present.get(id).is_some_and(|own| own.has_members || own.is_share != group.is_share) {
             return Some((format!("group {id}"), "a group of this name is in use in Ottla".into()));
@@ -101,19 +103,25 @@ fn of_groups(clusters: &mut Clusters) -> Result<Findings> {
     Ok(findings.collect())
 }
 
-fn of_settings(Clusters { source, target }: &mut Clusters) -> Result<Findings> {
+async fn of_settings(Clusters { source, target }: &mut Clusters) -> Result<Findings> {
     let mut findings = Findings::new();
-    for settings in source.settings()? {
+    for settings in source.settings().await? {
         let resource = Resource { kind: settings.kind, name: settings.name.clone() };
-        let refusal = target
-            .letter_edits(&settings)
-            .and_then(|edits| if edits.is_empty() { Ok(()) } else { Ok(target.client.check_configs(&resource, &edits)?) });
+        let refusal = match target.letter_edits(&settings).await {
+            Ok(edits) if !edits.is_empty() => target.client.check_configs_async(&resource, &edits).await.map_err(Into::into),
+            edits => edits.map(drop),
+        };
         findings.extend(refusal.err().map(|why| (format!("dead letters of {}", resource.about()), why.to_string())));
         for (name, value) in settings.values.iter().filter(|(name, _)| !LETTER_SETTINGS.contains(&name.as_str())) {
             let why = if resource.kind == Resource::BROKER {
                 Some("Ottla's brokers keep their own settings".to_owned())
             } else {
-                target.client.check_configs(&resource, &[(name, Some(value))]).err().map(|failure| failure.to_string())
+                target
+                    .client
+                    .check_configs_async(&resource, &[(name, Some(value))])
+                    .await
+                    .err()
+                    .map(|failure| failure.to_string())
             };
             findings.extend(why.map(|why| (format!("{name} of {}", resource.about()), why)));
         }

@@ -7,13 +7,14 @@ use super::survey::{Clusters, NOTHING_ADOPTED, Options, Pair, REMEDY, Survey, id
 use crate::cluster::{Cluster, Extents};
 use crate::error::{Result, some_of};
 use crate::groups::{ActiveGroups, Groups, Pending, keep_topics};
+use crate::host::{self, say};
 use crate::progress::{Progress, warn};
 use crate::topics::Topic;
 use ottla_client::{LATEST, Resource, TopicPartition};
 use ottla_core::ids::Offset;
 use ottla_core::protocol::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Finish {
@@ -33,56 +34,57 @@ pub(super) struct Finish {
 }
 
 impl Finish {
-    pub(super) fn run(mut self) -> Result<()> {
-        Cluster::target(&self.options.reach).require_super_user()?;
+    pub(super) async fn run(mut self) -> Result<()> {
+        Cluster::target(&self.options.reach).require_super_user().await?;
         if self.without_source {
-            return self.open_as_they_are();
+            return self.open_as_they_are().await;
         }
-        self.options = self.options.with_source()?;
+        self.options = self.options.with_source().await?;
         let clusters = &mut self.options.clusters();
-        let survey = self.align(clusters)?;
+        let survey = self.align(clusters).await?;
         let partitions: Vec<_> = survey.partitions().into_iter().map(|(_, at)| at).collect();
-        let extents = clusters.source.retry(|source| source.extents(&partitions))?;
-        eprintln!("Watching the source for {} ms.", self.quiet_ms);
-        std::thread::sleep(Duration::from_millis(self.quiet_ms.into()));
-        self.require_same_topics(clusters, &survey)?;
-        require_rest(&mut clusters.source, &extents)?;
-        clusters.source.retry(|source| require_no_transaction(source, &extents))?;
+        let extents = clusters.source.retry(async |source| source.extents(&partitions).await).await?;
+        say!("Watching the source for {} ms.", self.quiet_ms);
+        host::sleep(Duration::from_millis(self.quiet_ms.into())).await;
+        self.require_same_topics(clusters, &survey).await?;
+        require_rest(&mut clusters.source, &extents).await?;
+        clusters.source.retry(async |source| require_no_transaction(source, &extents).await).await?;
         let (threads, progress) = (self.options.threads, Progress::new("copied"));
-        threads.map(&shares(&survey, threads.count()), || (), |(), share| self.catch_up(share, &extents, &progress))?;
-        let groups = self.groups(&mut clusters.source, &survey)?;
+        threads
+            .map(&shares(&survey, threads.count()), || (), async |(), share| self.catch_up(share, &extents, &progress).await)
+            .await?;
+        let groups = self.groups(&mut clusters.source, &survey).await?;
         // While `ottla adopt` was away, the source may have compacted a tombstone or a marker away.
         let mut compacted = survey.partitions();
         compacted.retain(|(pair, _)| pair.original.is_compacted() && !self.skip_verify);
-        super::status::require_equal(&self.options, &compacted)?;
-        self.active.check("in Ottla", &remove_gone(&mut clusters.target, &groups, &survey)?)?;
-        self.active.check("in Ottla", &clusters.target.set_offsets(&marked(groups.clone()))?)?;
-        copy_the_rest(clusters)?;
-        threads.map(&partitions, || self.options.clusters(), |clusters, at| end_import(clusters, at, extents[at].end))?;
-        self.require_no_change(clusters, &survey, &extents, &groups)?;
-        self.active.check("in Ottla", &clusters.target.set_offsets(&groups)?)?;
-        clusters.target.open(&survey.followed.iter().map(|pair| pair.copy.name.as_str()).collect::<Vec<_>>())?;
+        super::status::require_equal(&self.options, &compacted).await?;
+        self.active.check("in Ottla", &remove_gone(&mut clusters.target, &groups, &survey).await?)?;
+        self.active.check("in Ottla", &clusters.target.set_offsets(&marked(groups.clone())).await?)?;
+        copy_the_rest(clusters).await?;
+        threads
+            .map(&partitions, || self.options.clusters(), async |clusters, at| end_import(clusters, at, extents[at].end).await)
+            .await?;
+        self.require_no_change(clusters, &survey, &extents, &groups).await?;
+        self.active.check("in Ottla", &clusters.target.set_offsets(&groups).await?)?;
+        clusters.target.open(&survey.followed.iter().map(|pair| pair.copy.name.as_str()).collect::<Vec<_>>()).await?;
         self.require_no_change(clusters, &survey, &extents, &groups)
+            .await
             .map_err(|error| format!("the topics are open, but may lack the newest records or offsets: {error}"))?;
-        eprintln!(
-            "{} topics and {} groups have moved. Start the clients with Ottla's address.",
-            survey.followed.len(),
-            groups.len()
-        );
+        say!("{} topics and {} groups have moved. Start the clients with Ottla's address.", survey.followed.len(), groups.len());
         Ok(())
     }
 
     /// Gives each copy the partitions and settings of its original.
-    fn align(&self, clusters: &mut Clusters) -> Result<Survey> {
-        let mut survey = clusters.survey(&self.options.selection)?;
+    async fn align(&self, clusters: &mut Clusters) -> Result<Survey> {
+        let mut survey = clusters.survey(&self.options.selection).await?;
         survey.require_none_stopped()?;
-        clusters.require_level(&survey)?;
+        clusters.require_level(&survey).await?;
         for Pair { original, copy } in &mut survey.followed {
-            clusters.target.align(original, copy)?;
+            clusters.target.align(original, copy).await?;
             copy.partitions = original.partitions;
         }
         survey.require_copies()?;
-        clusters.require_none_left(&survey)?;
+        clusters.require_none_left(&survey).await?;
         if !survey.taken.is_empty() {
             let taken = some_of(survey.taken.iter().map(|topic| &topic.name));
             warn(format!("these topics are open in Ottla already, and get nothing from the source: {taken}"));
@@ -91,9 +93,9 @@ impl Finish {
     }
 
     /// Fails if either cluster has other topics than in the survey, or the source has other partitions or settings.
-    fn require_same_topics(&self, clusters: &mut Clusters, survey: &Survey) -> Result<()> {
+    async fn require_same_topics(&self, clusters: &mut Clusters, survey: &Survey) -> Result<()> {
         let selection = &self.options.selection;
-        let (mut originals, own_ids) = (clusters.source.topics(selection)?, ids(&clusters.target.topics(selection)?));
+        let (mut originals, own_ids) = (clusters.source.topics(selection).await?, ids(&clusters.target.topics(selection).await?));
         let mut changed = Vec::new();
         for before in survey.originals() {
             let now = originals.remove(&before.name).map(|now| Topic { replicas: before.replicas, ..now });
@@ -109,21 +111,27 @@ impl Finish {
     }
 
     /// Fails if the source has topics, partitions, records or offsets that the command has not copied.
-    fn require_no_change(&self, clusters: &mut Clusters, survey: &Survey, extents: &Extents, groups: &Groups) -> Result<()> {
-        self.require_same_topics(clusters, survey)?;
-        let now = self.groups(&mut clusters.source, survey)?;
+    async fn require_no_change(
+        &self,
+        clusters: &mut Clusters,
+        survey: &Survey,
+        extents: &Extents,
+        groups: &Groups,
+    ) -> Result<()> {
+        self.require_same_topics(clusters, survey).await?;
+        let now = self.groups(&mut clusters.source, survey).await?;
         let differs = |id: &&String| now.get(*id).map(|it| &it.offsets) != groups.get(*id).map(|it| &it.offsets);
         let moved: BTreeSet<String> = now.keys().chain(groups.keys()).filter(differs).cloned().collect();
         self.active.check("at the source", &Vec::from_iter(moved))?;
-        require_rest(&mut clusters.source, extents)
+        require_rest(&mut clusters.source, extents).await
     }
 
-    fn catch_up(&self, share: &Share, extents: &Extents, progress: &Progress) -> Result<()> {
+    async fn catch_up(&self, share: &Share, extents: &Extents, progress: &Progress) -> Result<()> {
         let (mut copier, partitions) = (Copier::new(self.options.clusters()), Vec::from_iter(share.keys().cloned()));
         copier.assign(share);
-        let (mut last_lag, mut moved_at, mut bytes) = (None, Instant::now(), 0);
+        let (mut last_lag, mut moved_at, mut bytes) = (None, host::now(), 0);
         loop {
-            let copies = copier.clusters.target.retry(|target| target.extents(&partitions))?;
+            let copies = copier.clusters.target.retry(async |target| target.extents(&partitions).await).await?;
             let is_behind = |at: &&TopicPartition| copies[*at].end < extents[*at].end || copies[*at].start < extents[*at].start;
             let Some(behind) = partitions.iter().find(is_behind) else { return Ok(()) };
             let lag = copies.iter().map(|(at, copy)| super::status::lag(&extents[at], copy.end)).fold(0, i64::saturating_add);
@@ -132,70 +140,74 @@ impl Finish {
                 Some(before) if before == lag => {}
                 Some(before) => {
                     progress.advance(before.abs_diff(lag), bytes);
-                    moved_at = Instant::now();
+                    moved_at = host::now();
                 }
             }
-            if let Some(stuck) = copier.stopped.first().or((moved_at.elapsed() > self.options.reach.patience()).then_some(behind))
+            if let Some(stuck) =
+                copier.stopped.first().or((host::since(moved_at) > self.options.reach.patience()).then_some(behind))
             {
                 return Err(format!("{stuck} does not catch up").into());
             }
-            bytes = copier.round();
+            bytes = copier.round().await;
         }
     }
 
-    fn groups(&self, source: &mut Cluster, survey: &Survey) -> Result<Groups> {
-        let mut groups = source.retry(|source| source.groups(Pending::Await))?;
+    async fn groups(&self, source: &mut Cluster, survey: &Survey) -> Result<Groups> {
+        let mut groups = source.retry(async |source| source.groups(Pending::Await).await).await?;
         keep_topics(&mut groups, |topic| survey.follows(topic));
         let active: Vec<String> = groups.iter().filter(|(_, group)| group.has_members).map(|(id, _)| id.clone()).collect();
         self.active.check("at the source", &active)?;
         Ok(groups)
     }
 
-    fn open_as_they_are(&self) -> Result<()> {
+    async fn open_as_they_are(&self) -> Result<()> {
         let target = || Cluster::target(&self.options.reach);
-        let mut copies = target().topics(&self.options.selection)?;
+        let mut copies = target().topics(&self.options.selection).await?;
         copies.retain(|_, copy| origin(copy).is_some());
         if copies.is_empty() {
             return Err(NOTHING_ADOPTED.into());
         }
         let partitions: Vec<_> = copies.values().flat_map(Topic::partitions).collect();
-        let ends = || target().retry(|target| target.offsets(&partitions, LATEST));
-        let before = ends()?;
-        std::thread::sleep(Duration::from_millis(self.quiet_ms.into()));
+        let ends = async || target().retry(async |target| target.offsets(&partitions, LATEST).await).await;
+        let before = ends().await?;
+        host::sleep(Duration::from_millis(self.quiet_ms.into())).await;
         // A batch after the end of an import begins it again, and the leader would cut that import off at any offset.
         let growing = "the copies still grow; stop `ottla adopt` first";
-        if ends()? != before {
+        if ends().await? != before {
             return Err(growing.into());
         }
-        let ended =
-            self.options.threads.map(&partitions, target, |target, at| target.abort_and_end_import(at, Offset(before[at])))?;
-        if !ends()?.into_values().map(Offset).eq(ended) {
+        let ended = self
+            .options
+            .threads
+            .map(&partitions, target, async |target, at| target.abort_and_end_import(at, Offset(before[at])).await)
+            .await?;
+        if !ends().await?.into_values().map(Offset).eq(ended) {
             return Err(growing.into());
         }
-        for id in unmark(&mut target(), |topic| copies.contains_key(topic))? {
+        for id in unmark(&mut target(), |topic| copies.contains_key(topic)).await? {
             warn(format!("group {id} is in use in Ottla, so its offsets lack the metadata of the source"));
         }
-        target().open(&copies.keys().map(String::as_str).collect::<Vec<_>>())?;
-        eprintln!("{} topics are open for producers.", copies.len());
+        target().open(&copies.keys().map(String::as_str).collect::<Vec<_>>()).await?;
+        say!("{} topics are open for producers.", copies.len());
         Ok(())
     }
 }
 
-fn require_rest(source: &mut Cluster, before: &Extents) -> Result<()> {
+async fn require_rest(source: &mut Cluster, before: &Extents) -> Result<()> {
     let partitions: Vec<_> = before.keys().cloned().collect();
-    let ends = source.retry(|source| source.offsets(&partitions, LATEST))?;
+    let ends = source.retry(async |source| source.offsets(&partitions, LATEST).await).await?;
     let grown = some_of(partitions.iter().filter(|at| ends[*at] != before[*at].end));
     if grown.is_empty() { Ok(()) } else { Err(format!("the source still grows in {grown}; stop its producers").into()) }
 }
 
-fn require_no_transaction(source: &mut Cluster, extents: &Extents) -> Result<()> {
+async fn require_no_transaction(source: &mut Cluster, extents: &Extents) -> Result<()> {
     let mut led = BTreeMap::<i32, Vec<_>>::new();
     for (at, extent) in extents {
-        let leader = source.leader(at)?;
+        let leader = source.leader(at).await?;
         led.entry(leader.broker).or_default().push((at.clone(), extent.end, leader));
     }
     for asked in led.values() {
-        for (at, answer) in source.fetch(asked, 1)? {
+        for (at, answer) in source.fetch(asked, 1).await? {
             if answer?.has_open_transaction {
                 return Err(format!("the source has an open transaction in {at}; wait for its timeout, or abort it there").into());
             }
@@ -205,30 +217,30 @@ fn require_no_transaction(source: &mut Cluster, extents: &Extents) -> Result<()>
 }
 
 /// Copies ACLs, quotas and the settings of groups.
-fn copy_the_rest(clusters: &mut Clusters) -> Result<()> {
-    for (user, why) in or_nothing("users", super::dry_run::of_users(clusters))? {
+async fn copy_the_rest(clusters: &mut Clusters) -> Result<()> {
+    for (user, why) in or_nothing("users", super::dry_run::of_users(clusters).await)? {
         warn(format!("Ottla lacks {user}: {why}"));
     }
     let Clusters { source, target } = clusters;
-    if let Some(acls) = or_nothing("ACLs", source.acls())? {
-        target.add_acls(&acls)?;
-        let own = some_of(target.acls()?.unwrap_or_default().difference(&acls));
+    if let Some(acls) = or_nothing("ACLs", source.acls().await)? {
+        target.add_acls(&acls).await?;
+        let own = some_of(target.acls().await?.unwrap_or_default().difference(&acls));
         if !own.is_empty() {
             warn(format!("Ottla has ACLs that the source lacks or has revoked: {own}"));
         }
     }
-    let mut settings = or_nothing("settings of groups", source.settings())?;
+    let mut settings = or_nothing("settings of groups", source.settings().await)?;
     settings.retain(|settings| settings.kind != Resource::BROKER);
-    target.add_settings(&settings)?;
-    target.add_letters(&settings, false)?;
-    target.add_quotas(&or_nothing("quotas", source.quotas())?)
+    target.add_settings(&settings).await?;
+    target.add_letters(&settings, false).await?;
+    target.add_quotas(&or_nothing("quotas", source.quotas().await)?).await
 }
 
-fn end_import(clusters: &mut Clusters, at: &TopicPartition, end: i64) -> Result<()> {
-    if let Some(why) = clusters.retry(|clusters| clusters.position(at))?.divergence {
+async fn end_import(clusters: &mut Clusters, at: &TopicPartition, end: i64) -> Result<()> {
+    if let Some(why) = clusters.retry(async |clusters| clusters.position(at).await).await?.divergence {
         return Err(format!("{at} has stopped: {why}; {REMEDY}").into());
     }
-    match clusters.target.end_import(at, Offset(end)) {
+    match clusters.target.end_import(at, Offset(end)).await {
         Err(error) if error.is(ErrorCode::InvalidTxnState) => {
             Err(format!("the copy of {at} has missed the end of a transaction; {REMEDY}").into())
         }

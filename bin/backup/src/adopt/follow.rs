@@ -6,7 +6,8 @@ use super::survey::{Clusters, Options, Pair, REMEDY, Survey, ids};
 use crate::backup::queries::Queries;
 use crate::cluster::{Cluster, Offsets};
 use crate::error::{Result, some_of};
-use crate::parallel::locked;
+use crate::host::{self, say};
+use crate::parallel::{both, locked};
 use crate::progress::{size, warn};
 use crate::target::Replication;
 use crate::topics::Topic;
@@ -15,7 +16,7 @@ use ottla_core::security::{Acl, AclFilter};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// The loop rests at least so long, and at least four times as long as it has worked, up to a bound.
 const REST_MIN: Duration = Duration::from_secs(2);
@@ -34,41 +35,42 @@ struct Follower<'a> {
     last_line: String,
 }
 
-pub(super) fn run(options: &Options, replication: Replication) -> Result<()> {
+pub(super) async fn run(options: &Options, replication: Replication) -> Result<()> {
     let (acls, followed, renamed, last_line) = Default::default();
     let mut follower = Follower { options, replication, clusters: options.clusters(), acls, followed, renamed, last_line };
-    let survey = follower.begin()?;
+    let survey = follower.begin().await?;
     let shared: Vec<Mutex<Share>> = (0..options.threads.count()).map(|_| Mutex::default()).collect();
     let (is_over, bytes) = (AtomicBool::new(false), AtomicU64::new(0));
-    let last = std::thread::scope(|scope| {
-        for share in &shared {
-            scope.spawn(|| {
-                let mut copier = Copier::new(options.clusters());
-                while !is_over.load(Ordering::Relaxed) {
-                    copier.assign(&locked(share));
-                    bytes.fetch_add(copier.round(), Ordering::Relaxed);
-                }
-            });
+    let copy = async |(): &mut (), share: &Mutex<Share>| {
+        let mut copier = Copier::new(options.clusters());
+        while !is_over.load(Ordering::Relaxed) {
+            copier.assign(&locked(share));
+            bytes.fetch_add(copier.round().await, Ordering::Relaxed);
         }
-        let last = follower.follow(survey, &shared, &bytes);
+        Ok(())
+    };
+    let follow = async || {
+        let last = follower.follow(survey, &shared, &bytes).await;
         is_over.store(true, Ordering::Relaxed);
         last
-    });
+    };
+    let (last, copied) = both(follow, async || options.threads.map(&shared, || (), copy).await).await;
+    copied?;
     let replaced = last.taken.iter().filter(|it| follower.followed.contains_key(&it.name) && !follower.is_own(&last, &it.name));
     let replaced = some_of(replaced.map(|topic| &topic.name));
     if !replaced.is_empty() {
         return Err(format!("the adoption has ended without {replaced}: other topics have replaced those copies").into());
     }
-    eprintln!("The adoption is finished.");
+    say!("The adoption is finished.");
     Ok(())
 }
 
 impl Follower<'_> {
     /// The first survey. An error here is probably a mistake in the command, so it ends the run.
-    fn begin(&mut self) -> Result<Survey> {
-        self.clusters.target.require_super_user()?;
-        let survey = self.clusters.survey(&self.options.selection)?;
-        self.clusters.require_level(&survey)?;
+    async fn begin(&mut self) -> Result<Survey> {
+        self.clusters.target.require_super_user().await?;
+        let survey = self.clusters.survey(&self.options.selection).await?;
+        self.clusters.require_level(&survey).await?;
         if survey.stopped.is_empty() {
             self.options.selection.check("the source", survey.originals())?;
         }
@@ -77,43 +79,43 @@ impl Follower<'_> {
             (true, true) => return Err("the source shows no topic to adopt".into()),
             (true, false) => return Err(format!("Ottla has all these topics already: {taken}").into()),
             (false, _) => {
-                eprintln!("Following {}. When its clients have stopped, run `ottla adopt finish`.", self.options.from.join(","))
+                say!("Following {}. When its clients have stopped, run `ottla adopt finish`.", self.options.from.join(","))
             }
         }
         Ok(survey)
     }
 
     /// Returns the last survey.
-    fn follow(&mut self, mut survey: Survey, shared: &[Mutex<Share>], bytes: &AtomicU64) -> Survey {
+    async fn follow(&mut self, mut survey: Survey, shared: &[Mutex<Share>], bytes: &AtomicU64) -> Survey {
         let or_warn =
             |what: &str, outcome: Result<()>| outcome.unwrap_or_else(|error| warn(format!("{what} have to wait: {error}")));
         while !self.is_finished(&survey) {
-            let began = Instant::now();
+            let began = host::now();
             // The ACLs come first, so that they protect the first record.
-            or_warn("the ACLs", self.copy_acls());
-            or_warn("the topics", self.copy_topics(&mut survey));
+            or_warn("the ACLs", self.copy_acls().await);
+            or_warn("the topics", self.copy_topics(&mut survey).await);
             shared.iter().zip(shares(&survey, shared.len())).for_each(|(shared, share)| *locked(shared) = share);
-            or_warn("the offsets of groups", self.report(&survey, bytes).and_then(|ends| self.copy_offsets(&survey, &ends)));
-            std::thread::sleep((4 * began.elapsed()).clamp(REST_MIN, REST_MAX));
-            survey = self.next_survey();
+            or_warn("the offsets of groups", self.copy_offsets(&survey, bytes).await);
+            host::sleep((4 * host::since(began)).clamp(REST_MIN, REST_MAX)).await;
+            survey = self.next_survey().await;
         }
         survey
     }
 
-    fn next_survey(&mut self) -> Survey {
+    async fn next_survey(&mut self) -> Survey {
         loop {
             // The source may be switched off right after the finish, so Ottla alone has to show that.
-            let copies = self.clusters.target.topics(&self.options.selection).unwrap_or_default();
+            let copies = self.clusters.target.topics(&self.options.selection).await.unwrap_or_default();
             let is_open = copies.values().all(|copy| super::survey::origin(copy).is_none());
             let own = Survey { own_ids: ids(&copies), taken: copies.into_values().collect(), ..Survey::default() };
             if is_open && self.is_finished(&own) {
                 return own;
             }
-            match self.clusters.survey(&self.options.selection) {
+            match self.clusters.survey(&self.options.selection).await {
                 Ok(survey) => return survey,
-                Err(error) => eprintln!("warning: {error}"),
+                Err(error) => say!("warning: {error}"),
             }
-            std::thread::sleep(REST_MIN);
+            host::sleep(REST_MIN).await;
         }
     }
 
@@ -128,28 +130,30 @@ impl Follower<'_> {
         self.followed.get(name).is_some_and(|id| survey.own_ids.get(name) == Some(id))
     }
 
-    fn copy_topics(&mut self, survey: &mut Survey) -> Result<()> {
+    async fn copy_topics(&mut self, survey: &mut Survey) -> Result<()> {
         let (options, replication) = (self.options, self.replication);
-        let queries = if survey.new.is_empty() { Queries::default() } else { self.clusters.target.queries()? };
-        let try_create = |target: &mut Cluster, original: &Topic| -> Result<Topic> {
+        let queries = if survey.new.is_empty() { Queries::default() } else { self.clusters.target.queries().await? };
+        let try_create = async |target: &mut Cluster, original: &Topic| -> Result<Topic> {
             queries.check(&original.name, Some(original.id.as_str()).filter(|id| !locked(&self.renamed).contains(*id)))?;
-            let copy = target.create_copy(original, &options.origin_of(original), replication)?;
-            queries.check_new(target, &copy).inspect_err(|_| locked(&self.renamed).extend([original.id.clone()]))?;
+            let copy = target.create_copy(original, &options.origin_of(original), replication).await?;
+            queries.check_new(target, &copy).await.inspect_err(|_| locked(&self.renamed).extend([original.id.clone()]))?;
             Ok(copy)
         };
-        let create = |target: &mut Cluster, original: &Topic| {
-            let copy = try_create(target, original).inspect_err(|error| warn(format!("Ottla can't create a copy yet: {error}")));
+        let create = async |target: &mut Cluster, original: &Topic| {
+            let copy =
+                try_create(target, original).await.inspect_err(|error| warn(format!("Ottla can't create a copy yet: {error}")));
             Ok(copy.ok().map(|copy| Pair { original: original.clone(), copy }))
         };
         survey
             .followed
-            .extend(options.threads.map(&survey.new, || Cluster::target(&options.reach), create)?.into_iter().flatten());
+            .extend(options.threads.map(&survey.new, || Cluster::target(&options.reach), create).await?.into_iter().flatten());
         survey.followed.sort_by(|one, other| one.copy.name.cmp(&other.copy.name));
         for Pair { original, copy } in &survey.followed {
             self.followed.insert(copy.name.clone(), copy.id.clone());
             self.clusters
                 .target
                 .align(original, copy)
+                .await
                 .unwrap_or_else(|error| warn(format!("a copy differs from its original: {error}")));
         }
         for (name, why) in &survey.stopped {
@@ -163,33 +167,36 @@ impl Follower<'_> {
         Ok(())
     }
 
-    fn copy_acls(&mut self) -> Result<()> {
-        let acls = self.clusters.source.acls()?.unwrap_or_default();
-        self.clusters.target.add_acls(&acls)?;
+    async fn copy_acls(&mut self) -> Result<()> {
+        let acls = self.clusters.source.acls().await?.unwrap_or_default();
+        self.clusters.target.add_acls(&acls).await?;
         let revoked: Vec<AclFilter> = self.acls.difference(&acls).cloned().map(filter_of).collect();
-        if !revoked.is_empty() && self.clusters.target.acls()?.is_some() {
-            self.clusters.target.client.delete_acls(&revoked)?;
+        if !revoked.is_empty() && self.clusters.target.acls().await?.is_some() {
+            self.clusters.target.client.delete_acls_async(&revoked).await?;
         }
         self.acls = acls;
         Ok(())
     }
 
     /// Prints the lag if it is news, and returns the ends of the copies.
-    fn report(&mut self, survey: &Survey, bytes: &AtomicU64) -> Result<Offsets> {
+    async fn report(&mut self, survey: &Survey, bytes: &AtomicU64) -> Result<Offsets> {
         let partitions: Vec<_> = survey.partitions().into_iter().map(|(_, at)| at).collect();
-        let (ends, originals) =
-            self.clusters.retry(|it| Ok((it.target.offsets(&partitions, LATEST)?, it.source.extents(&partitions)?)))?;
+        let (ends, originals) = self
+            .clusters
+            .retry(async |it| Ok((it.target.offsets(&partitions, LATEST).await?, it.source.extents(&partitions).await?)))
+            .await?;
         let lag = originals.iter().map(|(at, original)| super::status::lag(original, ends[at])).fold(0, i64::saturating_add);
         let line = format!("{} partitions, {} copied, lag {lag}", partitions.len(), size(bytes.load(Ordering::Relaxed)));
         if line != self.last_line {
-            eprintln!("{line}");
+            say!("{line}");
             self.last_line = line;
         }
         Ok(ends)
     }
 
-    fn copy_offsets(&mut self, survey: &Survey, ends: &Offsets) -> Result<()> {
-        for id in super::offsets::follow(&mut self.clusters, self.options, survey, ends)? {
+    async fn copy_offsets(&mut self, survey: &Survey, bytes: &AtomicU64) -> Result<()> {
+        let ends = self.report(survey, bytes).await?;
+        for id in super::offsets::follow(&mut self.clusters, self.options, survey, &ends).await? {
             warn(format!("group {id} is in use in Ottla, so it does not get the offsets of the source"));
         }
         Ok(())

@@ -13,11 +13,14 @@ mod status;
 mod survey;
 
 use self::survey::Options;
-use crate::error::exit_code;
+use crate::error::Result;
+use crate::host::{Host, Machine};
+use crate::real;
 use crate::target::Replication;
 use clap::{Args, Subcommand};
 use ottla_tools::cli::Print;
 use std::process::ExitCode;
+use std::rc::Rc;
 
 /// The end of the command's help.
 pub const ADOPT_EXAMPLES: &str = "\
@@ -68,13 +71,23 @@ impl Adopt {
     /// Runs it.
     #[must_use]
     pub fn run(self) -> ExitCode {
-        exit_code(match self.command {
+        real::exit_code(self.perform())
+    }
+
+    /// The command for a simulator.
+    #[doc(hidden)]
+    pub fn machine(self, host: Rc<dyn Host>) -> Machine<'static> {
+        Machine::of_command(host, self.perform())
+    }
+
+    async fn perform(self) -> Result<()> {
+        match self.command {
             None if self.options.from.is_empty() => Err("name the Kafka cluster with --from HOST:PORT".into()),
-            None if self.dry_run => dry_run::run(&self.options, &self.print),
-            None => follow::run(&self.options, self.replication),
-            Some(Command::Status { options, print }) => options.with_source().and_then(|options| status::show(&options, &print)),
-            Some(Command::Verify(options)) => options.with_source().and_then(|options| status::verify(&options)),
-            Some(Command::Finish(command)) => command.run(),
-        })
+            None if self.dry_run => dry_run::run(&self.options, &self.print).await,
+            None => follow::run(&self.options, self.replication).await,
+            Some(Command::Status { options, print }) => status::show(&options.with_source().await?, &print).await,
+            Some(Command::Verify(options)) => status::verify(&options.with_source().await?).await,
+            Some(Command::Finish(command)) => command.run().await,
+        }
     }
 }

@@ -25,28 +25,29 @@ pub(super) fn marked(mut groups: Groups) -> Groups {
 }
 
 /// Takes the mark off the offsets of these topics. Returns the groups that are in use.
-pub(super) fn unmark(target: &mut Cluster, is_chosen: impl Fn(&str) -> bool) -> Result<Vec<String>> {
-    let mut groups = target.retry(|target| target.groups(Pending::Ignore))?;
+pub(super) async fn unmark(target: &mut Cluster, is_chosen: impl Fn(&str) -> bool) -> Result<Vec<String>> {
+    let mut groups = target.retry(async |target| target.groups(Pending::Ignore).await).await?;
     keep_offsets(&mut groups, |_, at, (_, metadata)| {
         let Some(plain) = metadata.strip_prefix(MARK) else { return false };
         *metadata = plain.to_owned();
         is_chosen(&at.topic)
     });
-    target.set_offsets(&groups)
+    target.set_offsets(&groups).await
 }
 
 /// One turn of `ottla adopt`. An offset beyond the end of a copy becomes that end. Returns the groups that are in use.
-pub(super) fn follow(clusters: &mut Clusters, options: &Options, survey: &Survey, ends: &Offsets) -> Result<Vec<String>> {
-    let (mut groups, present) =
-        clusters.retry(|it| Ok((it.source.groups(Pending::Ignore)?, it.target.groups(Pending::Ignore)?)))?;
+pub(super) async fn follow(clusters: &mut Clusters, options: &Options, survey: &Survey, ends: &Offsets) -> Result<Vec<String>> {
+    let (mut groups, present) = clusters
+        .retry(async |it| Ok((it.source.groups(Pending::Ignore).await?, it.target.groups(Pending::Ignore).await?)))
+        .await?;
     let mut gone = lacking(&present, &groups, survey);
     keep_offsets(&mut gone, |_, _, (_, metadata)| metadata.starts_with(MARK));
     if !gone.is_empty() {
         // The offsets may have gone with their topic. Its copy then keeps them.
-        let later = clusters.survey(&options.selection)?;
+        let later = clusters.survey(&options.selection).await?;
         keep_offsets(&mut gone, |_, at, _| later.follows(&at.topic));
     }
-    let mut in_use = remove(&mut clusters.target, &gone, &groups, &present)?;
+    let mut in_use = remove(&mut clusters.target, &gone, &groups, &present).await?;
     keep_offsets(&mut groups, |id, at, (offset, _)| {
         let Some(end) = ends.get(at) else { return false };
         let original = std::mem::replace(offset, *end.min(offset));
@@ -55,33 +56,33 @@ pub(super) fn follow(clusters: &mut Clusters, options: &Options, survey: &Survey
         own.is_none_or(|(own, metadata)| *own < *offset || (original < *own && metadata.starts_with(MARK)))
     });
     if !groups.is_empty() {
-        in_use.extend(clusters.target.set_offsets(&marked(groups))?);
-        in_use.extend(undo_late_turn(clusters, options, survey)?);
+        in_use.extend(clusters.target.set_offsets(&marked(groups)).await?);
+        in_use.extend(undo_late_turn(clusters, options, survey).await?);
     }
     Ok(in_use)
 }
 
 /// Gives the offsets of the source back to topics that `finish` has opened while this turn wrote older ones.
-fn undo_late_turn(clusters: &mut Clusters, options: &Options, survey: &Survey) -> Result<Vec<String>> {
-    let mut opened = clusters.target.topics(&options.selection)?;
+async fn undo_late_turn(clusters: &mut Clusters, options: &Options, survey: &Survey) -> Result<Vec<String>> {
+    let mut opened = clusters.target.topics(&options.selection).await?;
     opened.retain(|name, copy| survey.follows(name) && origin(copy).is_none());
     if opened.is_empty() {
         return Ok(Vec::new());
     }
-    let mut late = clusters.target.retry(|target| target.groups(Pending::Ignore))?;
+    let mut late = clusters.target.retry(async |target| target.groups(Pending::Ignore).await).await?;
     keep_offsets(&mut late, |_, at, (_, metadata)| opened.contains_key(at.topic.as_str()) && metadata.starts_with(MARK));
     if late.is_empty() {
         return Ok(Vec::new());
     }
-    let groups = clusters.source.retry(|source| source.groups(Pending::Ignore));
+    let groups = clusters.source.retry(async |source| source.groups(Pending::Ignore).await).await;
     let mut groups = groups.map_err(|error| format!("{error}; these groups may repeat records: {}", some_of(late.keys())))?;
     keep_offsets(&mut groups, |id, at, _| late.get(id).is_some_and(|group| group.offset(at).is_some()));
-    clusters.target.set_offsets(&groups)
+    clusters.target.set_offsets(&groups).await
 }
 
 /// Removes the copied offsets that the source lacks. Returns the groups that are in use.
-pub(super) fn remove_gone(target: &mut Cluster, originals: &Groups, survey: &Survey) -> Result<Vec<String>> {
-    let present = target.retry(|target| target.groups(Pending::Ignore))?;
+pub(super) async fn remove_gone(target: &mut Cluster, originals: &Groups, survey: &Survey) -> Result<Vec<String>> {
+    let present = target.retry(async |target| target.groups(Pending::Ignore).await).await?;
     let mut gone = lacking(&present, originals, survey);
     // Share groups have no metadata, and earlier releases set no mark.
     let unmarked: BTreeSet<&str> =
@@ -89,7 +90,7 @@ pub(super) fn remove_gone(target: &mut Cluster, originals: &Groups, survey: &Sur
     keep_offsets(&mut gone, |id, at, (_, metadata)| {
         metadata.starts_with(MARK) || (!present[id].has_members && (present[id].is_share || unmarked.contains(at.topic.as_str())))
     });
-    remove(target, &gone, originals, &present)
+    remove(target, &gone, originals, &present).await
 }
 
 /// The offsets in the followed topics that only Ottla has.
@@ -103,18 +104,18 @@ fn lacking(present: &Groups, originals: &Groups, survey: &Survey) -> Groups {
 }
 
 /// A share group loses its offsets in all partitions of a topic, so the caller sets the others afterwards.
-fn remove(target: &mut Cluster, gone: &Groups, originals: &Groups, present: &Groups) -> Result<Vec<String>> {
+async fn remove(target: &mut Cluster, gone: &Groups, originals: &Groups, present: &Groups) -> Result<Vec<String>> {
     let mut in_use = Vec::new();
     for (id, group) in gone {
         let partitions: BTreeSet<TopicPartition> = group.places().map(|(at, _)| at).collect();
         let is_deleted = originals.get(id).is_none_or(|original| original.is_share != group.is_share);
         let outcome = if is_deleted && group.offsets == present[id].offsets {
-            target.client.delete_group(id)
+            target.client.delete_group_async(id).await
         } else if group.is_share {
             let topics = partitions.iter().map(|at| at.topic.clone()).collect();
-            target.client.delete_share_offsets(id, &topics).and_then(|all| all.into_values().collect())
+            target.client.delete_share_offsets_async(id, &topics).await.and_then(|all| all.into_values().collect())
         } else {
-            target.client.delete_offsets(id, &partitions).and_then(|all| all.into_values().collect())
+            target.client.delete_offsets_async(id, &partitions).await.and_then(|all| all.into_values().collect())
         };
         match outcome {
             Ok(()) => {

@@ -3,11 +3,12 @@
 use super::compare::Position;
 use super::survey::{Options, Pair, REMEDY};
 use crate::error::{Result, some_of};
+use crate::host::{self, say};
 use crate::progress::Progress;
 use ottla_client::TopicPartition;
 use ottla_core::protocol::ErrorCode;
+use ottla_tools::cli::Print;
 use ottla_tools::cli::output::{Cell, Report, Section};
-use ottla_tools::cli::{Print, print};
 use std::ops::Range;
 
 /// The comparison of a partition begins again so often if retention overtakes it.
@@ -18,11 +19,14 @@ pub(super) fn lag(original: &Range<i64>, copy_end: i64) -> i64 {
     original.end - copy_end.clamp(original.start, original.end)
 }
 
-pub(super) fn show(options: &Options, print: &Print) -> Result<()> {
+pub(super) async fn show(options: &Options, print: &Print) -> Result<()> {
     let mut clusters = options.clusters();
-    let survey = clusters.survey(&options.selection)?;
+    let survey = clusters.survey(&options.selection).await?;
     let partitions = survey.partitions();
-    let positions = options.threads.map(&partitions, || options.clusters(), |it, (_, at)| it.retry(|it| it.position(at)))?;
+    let positions = options
+        .threads
+        .map(&partitions, || options.clusters(), async |it, (_, at)| it.retry(async |it| it.position(at).await).await)
+        .await?;
     let mut section = Section::new("partitions", &["topic", "partition", "source end", "copy end", "lag", "state"]);
     let mut stopped: Vec<String> = survey.stopped.iter().map(|(name, why)| format!("topic {name} has stopped: {why}")).collect();
     for ((_, at), Position { original, copy, divergence }) in partitions.iter().zip(positions) {
@@ -60,50 +64,59 @@ pub(super) fn show(options: &Options, print: &Print) -> Result<()> {
     }
     let mut report = Report::default();
     report.add(section);
-    print.report(&report)?;
-    if stopped.is_empty() { clusters.require_none_left(&survey) } else { Err(format!("{}; {REMEDY}", some_of(stopped)).into()) }
+    host::report(print, &report)?;
+    if stopped.is_empty() {
+        clusters.require_none_left(&survey).await
+    } else {
+        Err(format!("{}; {REMEDY}", some_of(stopped)).into())
+    }
 }
 
-pub(super) fn verify(options: &Options) -> Result<()> {
+pub(super) async fn verify(options: &Options) -> Result<()> {
     let mut clusters = options.clusters();
-    let survey = clusters.survey(&options.selection)?;
+    let survey = clusters.survey(&options.selection).await?;
     let partitions = survey.partitions();
     let names: Vec<_> = partitions.iter().map(|(_, at)| at.clone()).collect();
-    let (copies, originals) = clusters.retry(|it| Ok((it.target.extents(&names)?, it.source.extents(&names)?)))?;
+    let (copies, originals) =
+        clusters.retry(async |it| Ok((it.target.extents(&names).await?, it.source.extents(&names).await?))).await?;
     let behind = originals.iter().map(|(at, original)| lag(original, copies[at].end)).fold(0, i64::saturating_add);
-    let records = require_equal(options, &partitions)?;
+    let records = require_equal(options, &partitions).await?;
     survey.require_none_stopped()?;
     survey.require_copies()?;
-    clusters.require_none_left(&survey)?;
-    Ok(print(&format!("{records} records in {} partitions are equal. The lag was {behind}.\n", names.len()))?)
+    clusters.require_none_left(&survey).await?;
+    host::print(&format!("{records} records in {} partitions are equal. The lag was {behind}.\n", names.len()))
 }
 
 /// Compares these partitions, and prints each difference. Returns the number of equal records.
-pub(super) fn require_equal(options: &Options, partitions: &[(&Pair, TopicPartition)]) -> Result<u64> {
+pub(super) async fn require_equal(options: &Options, partitions: &[(&Pair, TopicPartition)]) -> Result<u64> {
     let (names, progress): (Vec<_>, _) = (partitions.iter().map(|(_, at)| at.clone()).collect(), Progress::new("compared"));
     options
         .clusters()
         .target
-        .retry(|target| target.extents(&names))?
+        .retry(async |target| target.extents(&names).await)
+        .await?
         .values()
         .for_each(|copy| progress.expect(copy.end.abs_diff(copy.start)));
-    let verdicts = options.threads.map(
-        partitions,
-        || options.clusters(),
-        |clusters, (pair, at)| {
-            for _ in 0..RESTARTS {
-                match clusters.compare(&pair.original, at, &progress) {
-                    Err(error) if error.is(ErrorCode::OffsetOutOfRange) => {}
-                    verdict => return verdict,
+    let verdicts = options
+        .threads
+        .map(
+            partitions,
+            || options.clusters(),
+            async |clusters, (pair, at)| {
+                for _ in 0..RESTARTS {
+                    match clusters.compare(&pair.original, at, &progress).await {
+                        Err(error) if error.is(ErrorCode::OffsetOutOfRange) => {}
+                        verdict => return verdict,
+                    }
                 }
-            }
-            Err(format!("the source deletes the records of {at} faster than the command compares them").into())
-        },
-    )?;
+                Err(format!("the source deletes the records of {at} faster than the command compares them").into())
+            },
+        )
+        .await?;
     let differences = names.iter().zip(&verdicts).filter_map(|(at, verdict)| Some(format!("{at}: {}", verdict.as_ref().err()?)));
     let differences: Vec<String> = differences.collect();
     if !differences.is_empty() {
-        differences.iter().for_each(|difference| eprintln!("error: {}", ottla_client::printable(difference)));
+        differences.iter().for_each(|difference| say!("error: {}", ottla_client::printable(difference)));
         return Err(format!("the copy differs from its source; {REMEDY}").into());
     }
     Ok(verdicts.into_iter().flatten().sum())

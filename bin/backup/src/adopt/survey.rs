@@ -99,8 +99,8 @@ impl Options {
     }
 
     /// Takes the source's address from the copies, unless the user has named it.
-    pub(super) fn with_source(mut self) -> Result<Options> {
-        let copies = Cluster::target(&self.reach).topics(&self.selection)?;
+    pub(super) async fn with_source(mut self) -> Result<Options> {
+        let copies = Cluster::target(&self.reach).topics(&self.selection).await?;
         let addresses: BTreeSet<&str> = copies.values().filter_map(origin).map(|(_, address)| address).collect();
         let address = addresses.first().ok_or(NOTHING_ADOPTED)?;
         self.selection.check("the adoption", copies.values())?;
@@ -116,11 +116,11 @@ impl Options {
 
 impl Clusters {
     /// Retries.
-    pub(super) fn survey(&mut self, selection: &Selection) -> Result<Survey> {
-        let mut copies = self.target.topics(selection)?;
+    pub(super) async fn survey(&mut self, selection: &Selection) -> Result<Survey> {
+        let mut copies = self.target.topics(selection).await?;
         let mut survey = Survey { own_ids: ids(&copies), ..Survey::default() };
         let originals =
-            self.source.topics(selection).map_err(|error| format!("the source (see --from and --from-config): {error}"))?;
+            self.source.topics(selection).await.map_err(|error| format!("the source (see --from and --from-config): {error}"))?;
         for (name, original) in originals {
             let Some(copy) = copies.remove(&name) else {
                 survey.new.push(original);
@@ -138,12 +138,14 @@ impl Clusters {
     }
 
     /// Fails if Ottla has to be finalized before it can take all that the source has.
-    pub(super) fn require_level(&mut self, survey: &Survey) -> Result<()> {
-        self.target.require_level(&survey.new, || or_nothing("settings of groups", self.source.settings()), false)
+    pub(super) async fn require_level(&mut self, survey: &Survey) -> Result<()> {
+        self.target
+            .require_level(&survey.new, async || or_nothing("settings of groups", self.source.settings().await), false)
+            .await
     }
 
     /// Fails if a topic is open in Ottla, and lacks records of the source's topic of that name.
-    pub(super) fn require_none_left(&mut self, survey: &Survey) -> Result<()> {
+    pub(super) async fn require_none_left(&mut self, survey: &Survey) -> Result<()> {
         let others = some_of(survey.taken.iter().filter(|topic| !survey.has_moved(topic)).map(|topic| &topic.name));
         if !others.is_empty() {
             return Err(format!(
@@ -157,15 +159,19 @@ impl Clusters {
             return Ok(());
         }
         let partitions: Vec<_> = survey.taken.iter().flat_map(Topic::partitions).collect();
-        let (originals, copies) = self.retry(|it| {
-            let known = it.target.load_leaders(None)?;
-            let shared: Vec<_> = partitions.iter().filter(|at| known.contains_key(at)).cloned().collect();
-            Ok((it.source.offsets(&partitions, LATEST)?, it.target.offsets(&shared, LATEST)?))
-        })?;
+        let (originals, copies) = self
+            .retry(async |it| {
+                let known = it.target.load_leaders(None).await?;
+                let shared: Vec<_> = partitions.iter().filter(|at| known.contains_key(at)).cloned().collect();
+                Ok((it.source.offsets(&partitions, LATEST).await?, it.target.offsets(&shared, LATEST).await?))
+            })
+            .await?;
         let mut grown = Vec::new();
         for (at, end) in &originals {
             // Clients of Ottla may have moved the end of the copy just as far.
-            if *end > copies.get(at).copied().unwrap_or(0) || (*end > 0 && self.retry(|it| it.differ_at(at, end - 1))?) {
+            if *end > copies.get(at).copied().unwrap_or(0)
+                || (*end > 0 && self.retry(async |it| it.differ_at(at, end - 1).await).await?)
+            {
                 grown.push(at);
             }
         }
@@ -178,8 +184,8 @@ impl Clusters {
     }
 
     /// Whether the clusters have different batches at this offset. One that retention or compaction has touched proves nothing.
-    fn differ_at(&mut self, at: &TopicPartition, offset: i64) -> Result<bool> {
-        let untouched = |cluster: &mut Cluster| match cluster.fetch_one(at, offset, 1) {
+    async fn differ_at(&mut self, at: &TopicPartition, offset: i64) -> Result<bool> {
+        let untouched = async |cluster: &mut Cluster| match cluster.fetch_one(at, offset, 1).await {
             Err(error) if error.is(ErrorCode::OffsetOutOfRange) => Ok(None),
             fetched => fetched.map(|it| {
                 let header = it.batches.first().map(|batch| &batch.header).filter(|header| header.base_offset.0 <= offset);
@@ -188,15 +194,18 @@ impl Clusters {
                 header.map(|header| (header.base_offset, header.crc))
             }),
         };
-        Ok(untouched(&mut self.source)?.zip(untouched(&mut self.target)?).is_some_and(|(original, copy)| original != copy))
+        Ok(untouched(&mut self.source)
+            .await?
+            .zip(untouched(&mut self.target).await?)
+            .is_some_and(|(original, copy)| original != copy))
     }
 
     /// As [`Cluster::retry`].
-    pub(super) fn retry<T>(&mut self, mut attempt: impl FnMut(&mut Clusters) -> Result<T>) -> Result<T> {
+    pub(super) async fn retry<T>(&mut self, mut attempt: impl AsyncFnMut(&mut Clusters) -> Result<T>) -> Result<T> {
         let mut retries = Retries::new(&self.target.client, self.target.client.patience());
         loop {
-            match attempt(self) {
-                Err(Error::Cluster(failure)) if failure.may_pass() && retries.wait(&failure) => self.forget_leaders(),
+            match attempt(self).await {
+                Err(Error::Cluster(failure)) if failure.may_pass() && retries.wait_async(&failure).await => self.forget_leaders(),
                 outcome => return outcome,
             }
         }

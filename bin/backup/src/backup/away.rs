@@ -15,28 +15,30 @@ use std::collections::{BTreeMap, BTreeSet};
 impl Cluster {
     /// Renews [`Cluster::away`] for these topics and those of the coordinators. Waits only for partitions that were not away before, and
     /// returns whether one of them stays away.
-    pub(super) fn await_leaders(&mut self, topics: &[Topic]) -> Result<bool> {
+    pub(super) async fn await_leaders(&mut self, topics: &[Topic]) -> Result<bool> {
         let mut found = None;
-        let outcome = self.retry(|cluster| {
-            found = None;
-            let silent = found.insert(cluster.silent_partitions(topics)?);
-            silent.difference(&cluster.away).next().map_or(Ok(()), |at| Err(passing(at)))
-        });
+        let outcome = self
+            .retry(async |cluster| {
+                found = None;
+                let silent = found.insert(cluster.silent_partitions(topics).await?);
+                silent.difference(&cluster.away).next().map_or(Ok(()), |at| Err(passing(at)))
+            })
+            .await;
         let Some(silent) = found else { return outcome.map(|()| false) };
         self.away = silent;
         Ok(outcome.is_err())
     }
 
     /// The partitions whose end no leader tells.
-    fn silent_partitions(&mut self, topics: &[Topic]) -> Result<BTreeSet<TopicPartition>> {
+    async fn silent_partitions(&mut self, topics: &[Topic]) -> Result<BTreeSet<TopicPartition>> {
         let names = topics.iter().map(|topic| topic.name.as_str()).chain([CONSUMER_OFFSETS, TRANSACTION_STATE]);
         let (names, mut led, mut silent) = (BTreeSet::from_iter(names), BTreeMap::<i32, Vec<_>>::new(), BTreeSet::new());
-        for (at, leader) in self.load_leaders(None)?.into_iter().filter(|(at, _)| names.contains(at.topic.as_str())) {
+        for (at, leader) in self.load_leaders(None).await?.into_iter().filter(|(at, _)| names.contains(at.topic.as_str())) {
             led.entry(leader.broker).or_default().push(at);
         }
         silent.extend(led.remove(&-1).unwrap_or_default());
         for (broker, partitions) in led {
-            let places = match self.client.places_at(broker, &partitions, LATEST) {
+            let places = match self.client.places_at_async(broker, &partitions, LATEST).await {
                 Err(failure) if failure.may_pass() => BTreeMap::new(),
                 places => places?,
             };

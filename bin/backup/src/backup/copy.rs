@@ -11,9 +11,10 @@ use super::owner::Owner;
 use super::repository::{Listing, Repository};
 use crate::cluster::Cluster;
 use crate::error::{Error, Result};
-use crate::fetch::{Batch, Slices};
+use crate::fetch::{Batch, Batches, Slices};
+use crate::host;
 use crate::limits::GAPS_MAX;
-use crate::parallel::{join, locked, read_ahead};
+use crate::parallel::{locked, pipeline};
 use crate::progress::Progress;
 use crate::topics::Topic;
 use bytes::Bytes;
@@ -24,7 +25,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// The draft is written at most so often, and takes at most a twentieth of one thread's time.
 const DRAFT_INTERVAL: Duration = Duration::from_secs(5);
@@ -44,8 +45,9 @@ pub(super) struct Copier<'a> {
     /// By their folders.
     logs: Mutex<BTreeMap<String, SavedLog>>,
     /// When the last pass over each compacted partition began.
-    read_at: Mutex<BTreeMap<String, Instant>>,
-    draft_due: Mutex<Instant>,
+    read_at: Mutex<BTreeMap<String, Duration>>,
+    /// `None` while a task writes the draft.
+    draft_due: Mutex<Option<Duration>>,
     progress: Progress,
     written: AtomicU64,
 }
@@ -60,22 +62,22 @@ struct Chunk {
 
 impl<'a> Copier<'a> {
     /// A copier that writes everything again. It continues only an interrupted run of this kind.
-    pub(super) fn full(repository: &'a Repository) -> Result<Copier<'a>> {
-        let draft = repository.draft()?.filter(|draft| draft.is_full);
-        Ok(Copier { trusted: None, ..Copier::after(repository, draft.into_iter())? })
+    pub(super) async fn full(repository: &'a Repository) -> Result<Copier<'a>> {
+        let draft = repository.draft().await?.filter(|draft| draft.is_full);
+        Ok(Copier { trusted: None, ..Copier::after(repository, draft.into_iter()).await? })
     }
 
     /// A copier that builds on the objects of the place.
-    pub(super) fn incremental(repository: &'a Repository) -> Result<Copier<'a>> {
-        match repository.draft()? {
-            Some(draft) if draft.is_full => Copier::full(repository),
-            draft => Copier::after(repository, repository.predecessors()?.into_iter().chain(draft)),
+    pub(super) async fn incremental(repository: &'a Repository) -> Result<Copier<'a>> {
+        match repository.draft().await? {
+            Some(draft) if draft.is_full => Copier::full(repository).await,
+            draft => Copier::after(repository, repository.predecessors().await?.into_iter().chain(draft)).await,
         }
     }
 
-    fn after(repository: &'a Repository, predecessors: impl Iterator<Item = Manifest>) -> Result<Copier<'a>> {
-        let doomed = repository.doomed()?;
-        let (listing, mut logs) = (repository.objects()?.without(&doomed), BTreeMap::new());
+    async fn after(repository: &'a Repository, predecessors: impl Iterator<Item = Manifest>) -> Result<Copier<'a>> {
+        let doomed = repository.doomed().await?;
+        let (listing, mut logs) = (repository.objects().await?.without(&doomed), BTreeMap::new());
         for SavedTopic { topic, logs: saved } in predecessors.flat_map(|manifest| manifest.topics) {
             let saved = (0..).map(|number| folder(&topic, number)).zip(saved).filter(|_| !topic.is_compacted());
             let saved =
@@ -89,7 +91,7 @@ impl<'a> Copier<'a> {
             seen: Mutex::default(),
             logs: Mutex::new(logs),
             read_at: Mutex::default(),
-            draft_due: Mutex::new(Instant::now()),
+            draft_due: Mutex::new(Some(host::now())),
             progress: Progress::new("read"),
             written: AtomicU64::new(0),
         })
@@ -115,13 +117,18 @@ impl<'a> Copier<'a> {
 
     /// The topics of the finished backup. A partition that is away gets the records of this run, or those of an earlier backup of
     /// `owner` if they reach further.
-    pub(super) fn finished(&self, topics: &[Topic], away: &BTreeSet<TopicPartition>, owner: &Owner) -> Result<Vec<SavedTopic>> {
+    pub(super) async fn finished(
+        &self,
+        topics: &[Topic],
+        away: &BTreeSet<TopicPartition>,
+        owner: &Owner,
+    ) -> Result<Vec<SavedTopic>> {
         let (mut all, mut earlier) = (self.saved(topics), BTreeMap::new());
         if away.is_empty() {
             return Ok(all);
         }
-        let listing = self.repository.objects()?.without(&self.doomed);
-        let predecessors = self.repository.predecessors()?.into_iter().filter(|it| Owner::of(it).continues_as(owner));
+        let listing = self.repository.objects().await?.without(&self.doomed);
+        let predecessors = self.repository.predecessors().await?.into_iter().filter(|it| Owner::of(it).continues_as(owner));
         for SavedTopic { topic, logs } in predecessors.flat_map(|manifest| manifest.topics) {
             let logs = (0..).map(|number| folder(&topic, number)).zip(logs);
             earlier.extend(logs.filter(|(folder, log)| log.objects.iter().all(|object| listing.has(folder, &object.get()))));
@@ -138,19 +145,16 @@ impl<'a> Copier<'a> {
     }
 
     /// Writes the draft, if that is due and no other thread does it.
-    pub(super) fn write_draft(&self, topics: &[Topic]) -> Result<()> {
-        let began = Instant::now();
-        if let Ok(mut due) = self.draft_due.try_lock()
-            && *due <= began
-        {
-            self.repository.write_draft(&Manifest {
-                topics: self.saved(topics),
-                is_full: self.trusted.is_none(),
-                ..Manifest::default()
-            })?;
-            *due = Instant::now() + DRAFT_INTERVAL.max(began.elapsed() * DRAFT_REST);
+    pub(super) async fn write_draft(&self, topics: &[Topic]) -> Result<()> {
+        let began = host::now();
+        if locked(&self.draft_due).take_if(|due| *due <= began).is_none() {
+            return Ok(());
         }
-        Ok(())
+        let draft = Manifest { topics: self.saved(topics), is_full: self.trusted.is_none(), ..Manifest::default() };
+        let outcome = self.repository.write_draft(&draft).await;
+        let rest = if outcome.is_ok() { DRAFT_INTERVAL.max(host::since(began) * DRAFT_REST) } else { Duration::ZERO };
+        *locked(&self.draft_due) = Some(host::now() + rest);
+        outcome
     }
 
     /// Adds the offsets that a partition lacks to the work of the progress lines.
@@ -161,7 +165,7 @@ impl<'a> Copier<'a> {
 
     /// Copies a partition up to the end of `extent`. Returns whether each new offset still had its record. If not, a record after that
     /// end may have replaced it, or its consumer may have deleted it.
-    pub(super) fn copy(
+    pub(super) async fn copy(
         &self,
         cluster: &mut Cluster,
         all: &[Topic],
@@ -169,13 +173,13 @@ impl<'a> Copier<'a> {
         at: &TopicPartition,
         extent: Range<i64>,
     ) -> Result<bool> {
-        let (folder, began) = (folder(topic, at.partition), Instant::now());
+        let (folder, began) = (folder(topic, at.partition), host::now());
         let read_at = if topic.is_compacted() { locked(&self.read_at).insert(folder.clone(), began) } else { None };
         let (start, end) = self.with_log(&folder, |log| (log.start, log.end));
         // After the restore of an older backup, the partition may begin with records that the newest backup lacks.
         let continues = (start..end).contains(&extent.start)
             && end <= extent.end
-            && if topic.is_compacted() { read_at.is_some() } else { self.has_last_batch(cluster, &folder, at)? };
+            && if topic.is_compacted() { read_at.is_some() } else { self.has_last_batch(cluster, &folder, at).await? };
         let from = if continues { end } else { extent.start };
         self.with_log(&folder, |log| {
             log.objects.retain(|object| continues && object.get().end_offset > extent.start);
@@ -183,33 +187,33 @@ impl<'a> Copier<'a> {
             (log.start, log.end) = (extent.start, from);
         });
         locked(&self.seen).insert(folder.clone());
-        let is_whole = match self.write_around_gaps(cluster, all, &folder, at, from..extent.end) {
+        let is_whole = match self.write_around_gaps(cluster, all, &folder, at, from..extent.end).await {
             Err(error) if error.is(ErrorCode::OffsetOutOfRange) => false,
             is_whole => is_whole?,
         };
         let horizon = Duration::from_millis(topic.setting("delete.retention.ms").and_then(|ms| ms.parse().ok()).unwrap_or(0));
         // After this time, a gap may have had the tombstone or the marker of a record that the copy has.
         let is_doubtful =
-            !is_whole && topic.is_compacted() && read_at.filter(|_| continues).unwrap_or(began).elapsed() >= horizon;
-        if is_doubtful && (continues || !self.reads_the_same(cluster, &folder, at, extent)) {
+            !is_whole && topic.is_compacted() && host::since(read_at.filter(|_| continues).unwrap_or(began)) >= horizon;
+        if is_doubtful && (continues || !self.reads_the_same(cluster, &folder, at, extent).await) {
             self.with_log(&folder, |log| *log = SavedLog::default());
         }
         Ok(is_whole)
     }
 
     /// Whether the partition still has the last batch of its copy. After an unclean election, other records may have these offsets.
-    fn has_last_batch(&self, cluster: &mut Cluster, folder: &str, at: &TopicPartition) -> Result<bool> {
+    async fn has_last_batch(&self, cluster: &mut Cluster, folder: &str, at: &TopicPartition) -> Result<bool> {
         let (end, crc) = self.with_log(folder, |log| {
             let after_gap = log.objects.last().map(|object| object.get().end_offset).filter(|_| !log.gaps.is_empty());
             (after_gap.unwrap_or(log.end), log.last_crc)
         });
-        match cluster.retry(|cluster| cluster.batch_at(at, end - 1)) {
+        match cluster.retry(async |cluster| cluster.batch_at(at, end - 1).await).await {
             Err(error) if error.is(ErrorCode::OffsetOutOfRange) || is_unreadable(&error) => Ok(false),
             batch => batch.map(|Batch { header, .. }| (header.offset_end().0, header.crc) == (end, crc)),
         }
     }
 
-    fn write_around_gaps(
+    async fn write_around_gaps(
         &self,
         cluster: &mut Cluster,
         all: &[Topic],
@@ -219,11 +223,11 @@ impl<'a> Copier<'a> {
     ) -> Result<bool> {
         let mut is_whole = true;
         while !offsets.is_empty() {
-            let (has_all, unreadable) = self.write_objects(cluster, all, folder, at, offsets.clone())?;
+            let (has_all, unreadable) = self.write_objects(cluster, all, folder, at, offsets.clone()).await?;
             is_whole &= has_all;
             let Some(start) = unreadable else { break };
             let is_last = self.with_log(folder, |log| log.gaps.len() + 1 >= GAPS_MAX);
-            offsets.start = if is_last { offsets.end } else { next_readable(cluster, at, start..offsets.end)? };
+            offsets.start = if is_last { offsets.end } else { next_readable(cluster, at, start..offsets.end).await? };
             self.with_log(folder, |log| {
                 let start = log.gaps.pop_if(|last| last.end == start).map_or(start, |last| last.start);
                 log.gaps.push(start..offsets.start);
@@ -234,7 +238,7 @@ impl<'a> Copier<'a> {
     }
 
     /// Returns whether each offset had its record, and the offset at which an unreadable batch has ended the work.
-    fn write_objects(
+    async fn write_objects(
         &self,
         cluster: &mut Cluster,
         all: &[Topic],
@@ -243,28 +247,20 @@ impl<'a> Copier<'a> {
         offsets: Range<i64>,
     ) -> Result<(bool, Option<i64>)> {
         let (mut end, mut is_whole, mut is_cut_off) = (offsets.start, true, false);
-        let batches = cluster.batches_in_responses(at, offsets.clone()).take_while(|batch| {
-            is_cut_off = batch.as_ref().is_err_and(is_unreadable);
-            !is_cut_off
-        });
-        let mut batches = batches.fuse();
-        std::thread::scope(|scope| {
-            // A write begins while the one before it waits for the store. The log gets only durable objects, in their order.
-            let chunks = std::iter::from_fn(|| self.next_chunk(folder, &mut batches).transpose());
-            let writes = chunks.map(|chunk| chunk.map(|chunk| scope.spawn(move || self.write_object(folder, chunk))));
-            read_ahead(writes, |write| {
-                let Chunk { object, last_crc, records, .. } = join(write)?;
-                is_whole &= object.base_offset <= end && object.end_offset.saturating_sub(object.base_offset) == records;
-                self.progress.advance(object.end_offset.abs_diff(end), object.length);
-                end = object.end_offset;
-                self.with_log(folder, |log| {
-                    log.objects.push(SavedObject::new(object));
-                    (log.end, log.last_crc) = (end, last_crc);
-                });
-                self.write_draft(all)
-            })
-        })?;
-        drop(batches);
+        let mut batches = cluster.batches(at, offsets.clone());
+        let read = async || self.next_chunk(folder, &mut batches, &mut is_cut_off).await;
+        // A write begins while the one before it waits for the store. The log gets only durable objects, in their order.
+        let note = async |Chunk { object, last_crc, records, .. }| {
+            is_whole &= object.base_offset <= end && object.end_offset.saturating_sub(object.base_offset) == records;
+            self.progress.advance(object.end_offset.abs_diff(end), object.length);
+            end = object.end_offset;
+            self.with_log(folder, |log| {
+                log.objects.push(SavedObject::new(object));
+                (log.end, log.last_crc) = (end, last_crc);
+            });
+            self.write_draft(all).await
+        };
+        pipeline(read, async |chunk| self.write_object(folder, chunk).await, note).await?;
         if is_cut_off {
             return Ok((is_whole, Some(end)));
         }
@@ -273,27 +269,31 @@ impl<'a> Copier<'a> {
     }
 
     /// Writes a chunk unless the place has it, and returns it without its bytes.
-    fn write_object(&self, folder: &str, mut chunk: Chunk) -> Result<Chunk> {
+    async fn write_object(&self, folder: &str, mut chunk: Chunk) -> Result<Chunk> {
         let parts = std::mem::take(&mut chunk.parts);
         if !self.trusted.as_ref().is_some_and(|trusted| trusted.has(folder, &chunk.object)) {
-            self.repository.store.put(&chunk.object.name(folder), parts)?;
+            self.repository.store.put(&chunk.object.name(folder), parts).await?;
             self.written.fetch_add(chunk.object.length, Ordering::Relaxed);
         }
         Ok(chunk)
     }
 
     /// Whether a second reading makes the same objects, so that no compaction has overtaken the first.
-    fn reads_the_same(&self, cluster: &mut Cluster, folder: &str, at: &TopicPartition, extent: Range<i64>) -> bool {
-        let (objects, mut batches) = (self.with_log(folder, |log| log.objects.clone()), cluster.batches_in_responses(at, extent));
-        objects
-            .iter()
-            .all(|saved| matches!(self.next_chunk(folder, &mut batches), Ok(Some(chunk)) if chunk.object == saved.get()))
+    async fn reads_the_same(&self, cluster: &mut Cluster, folder: &str, at: &TopicPartition, extent: Range<i64>) -> bool {
+        let (objects, mut batches) = (self.with_log(folder, |log| log.objects.clone()), cluster.batches(at, extent));
+        for saved in objects {
+            if !matches!(self.next_chunk(folder, &mut batches, &mut false).await, Ok(Some(chunk)) if chunk.object == saved.get())
+            {
+                return false;
+            }
+        }
+        true
     }
 
     /// The next chunk, with a name that is not doomed. Another leader epoch in its first batch gives it another checksum. The CRC of
     /// the batch does not cover that field, and a restore replaces it.
-    fn next_chunk(&self, folder: &str, batches: &mut impl Iterator<Item = Result<(Batch, Bytes)>>) -> Result<Option<Chunk>> {
-        let (Some(mut chunk), mut epoch) = (next_chunk(batches)?, 0_i32) else { return Ok(None) };
+    async fn next_chunk(&self, folder: &str, batches: &mut Batches<'_>, is_cut_off: &mut bool) -> Result<Option<Chunk>> {
+        let (Some(mut chunk), mut epoch) = (next_chunk(batches, is_cut_off).await?, 0_i32) else { return Ok(None) };
         while self.doomed.has(&chunk.object.name(folder)) {
             let mut first = chunk.parts[0].to_vec();
             first[EPOCH_AT].copy_from_slice(&epoch.to_be_bytes());
@@ -315,26 +315,30 @@ fn is_unreadable(error: &Error) -> bool {
 }
 
 /// The next offset that the leader can read after the first of these, or else their end. The steps double, and then halve.
-fn next_readable(cluster: &mut Cluster, at: &TopicPartition, offsets: Range<i64>) -> Result<i64> {
+async fn next_readable(cluster: &mut Cluster, at: &TopicPartition, offsets: Range<i64>) -> Result<i64> {
     let (mut bad, mut good, mut step) = (offsets.start, offsets.end, 1_i64);
     while good - bad > 1 {
         let probe = bad + step.min((good - bad) / 2);
-        let is_readable = cluster.retry(|cluster| match cluster.batch_at(at, probe) {
-            Err(error) if is_unreadable(&error) => Ok(false),
-            batch => batch.map(|_| true),
-        })?;
+        let is_readable = cluster
+            .retry(async |cluster| match cluster.batch_at(at, probe).await {
+                Err(error) if is_unreadable(&error) => Ok(false),
+                batch => batch.map(|_| true),
+            })
+            .await?;
         (bad, good, step) = if is_readable { (bad, probe, step) } else { (probe, good, step.saturating_mul(2)) };
     }
     Ok(good)
 }
 
-/// The borders depend only on the batches, and not on the responses, so a second run makes the same objects.
-fn next_chunk(batches: &mut impl Iterator<Item = Result<(Batch, Bytes)>>) -> Result<Option<Chunk>> {
+/// The borders depend only on the batches, and not on the responses, so a second run makes the same objects. An unreadable batch
+/// ends the chunk, and sets `is_cut_off`.
+async fn next_chunk(batches: &mut Batches<'_>, is_cut_off: &mut bool) -> Result<Option<Chunk>> {
     let (mut slices, mut length, mut records, mut first, mut last) = (Slices::default(), 0, 0, None::<i64>, None::<(i64, u32)>);
-    while length < SEGMENT_OBJECT_BYTES
-        && let Some((Batch { header, bytes }, response)) = batches.next().transpose()?
-    {
-        slices.push(&bytes, response);
+    while length < SEGMENT_OBJECT_BYTES {
+        let next = batches.next().await;
+        *is_cut_off |= next.as_ref().is_err_and(is_unreadable);
+        let Some(Batch { header, bytes }) = (if *is_cut_off { None } else { next? }) else { break };
+        slices.push(&bytes, batches.response());
         length += bytes.len();
         records += i64::from(header.record_count);
         first = first.or(Some(header.base_offset.0));

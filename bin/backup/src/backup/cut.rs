@@ -7,6 +7,7 @@
 use crate::cluster::{Cluster, Extents, Leader, Offsets, extents, passing};
 use crate::error::Result;
 use crate::groups::{Groups, Pending};
+use crate::host;
 use crate::topics::Topic;
 use ottla_client::{EARLIEST, LATEST, Target, TopicPartition};
 use ottla_core::api::backup::BackupOrder;
@@ -18,7 +19,7 @@ use ottla_core::protocol::messages::list_transactions::ListTransactionsRequest;
 use ottla_core::record::each_record;
 use ottla_core::security::SCHEMAS_TOPIC;
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 const MARKERS_POLL: Duration = Duration::from_millis(2);
 
@@ -34,8 +35,8 @@ pub(super) struct Cut {
 
 impl Cut {
     /// Tries once. The cut is valid only after [`Cut::check_commits`] and [`Cut::check_leaders`].
-    pub(super) fn take(cluster: &mut Cluster, topics: &[Topic]) -> Result<Cut> {
-        let mut leaders = leaders(cluster, topics)?;
+    pub(super) async fn take(cluster: &mut Cluster, topics: &[Topic]) -> Result<Cut> {
+        let mut leaders = leaders(cluster, topics).await?;
         let is_same = |topic: &Topic| {
             let own =
                 leaders.range(TopicPartition::new(&topic.name.as_str().into(), 0)..).take_while(|(at, _)| at.topic == topic.name);
@@ -47,34 +48,40 @@ impl Cut {
         let partitions: Vec<_> = topics.iter().flat_map(Topic::partitions).filter(|at| !cluster.away.contains(at)).collect();
         leaders.retain(|at, _| !cluster.away.contains(at));
         let logs: Vec<_> = leaders.keys().filter(|at| at.topic == TRANSACTION_STATE).cloned().collect();
-        let coordinators = logs.iter().map(|at| Ok(cluster.leader(at)?.broker)).collect::<Result<BTreeSet<i32>>>()?;
-        let starts = cluster.offsets(&partitions, EARLIEST)?;
+        let mut coordinators = BTreeSet::new();
+        for at in &logs {
+            coordinators.insert(cluster.leader(at).await?.broker);
+        }
+        let starts = cluster.offsets(&partitions, EARLIEST).await?;
         // A broker holds the offsets of a share group back while it looks for a leader, which would use up the pause.
-        let shares = if cluster.away.is_empty() { None } else { Some(cluster.groups(Pending::Ignore)?) };
-        let cut = pause(cluster, &coordinators, COMMIT_PAUSE_MS_MAX).and_then(|()| {
-            let before: Offsets = cluster.offsets(&logs, LATEST)?;
-            coordinators.iter().try_for_each(|broker| await_markers(cluster, *broker))?;
+        let shares = if cluster.away.is_empty() { None } else { Some(cluster.groups(Pending::Ignore).await?) };
+        let cut = async {
+            pause(cluster, &coordinators, COMMIT_PAUSE_MS_MAX).await?;
+            let before: Offsets = cluster.offsets(&logs, LATEST).await?;
+            for broker in &coordinators {
+                await_markers(cluster, *broker).await?;
+            }
             // With the ends first, a group could be past records that the backup lacks.
-            let groups = cluster.groups_beside(Pending::Ignore, shares.as_ref())?;
-            pause(cluster, &coordinators, COMMIT_PAUSE_MS_MAX)?;
-            let mut ends = cluster.offsets(&partitions, LATEST)?;
+            let groups = cluster.groups_beside(Pending::Ignore, shares.as_ref()).await?;
+            pause(cluster, &coordinators, COMMIT_PAUSE_MS_MAX).await?;
+            let mut ends = cluster.offsets(&partitions, LATEST).await?;
             // The schemas come last, so that the backup has the schema of each record.
             let schemas: Vec<_> = partitions.iter().filter(|at| at.topic == SCHEMAS_TOPIC).cloned().collect();
-            ends.extend(cluster.offsets(&schemas, LATEST)?);
-            let decisions = extents(before, &cluster.offsets(&logs, LATEST)?);
-            Ok(Cut { extents: extents(starts, &ends), groups, time_ms: ottla_system::datetime::now_ms(), leaders, decisions })
-        });
+            ends.extend(cluster.offsets(&schemas, LATEST).await?);
+            let decisions = extents(before, &cluster.offsets(&logs, LATEST).await?);
+            Ok(Cut { extents: extents(starts, &ends), groups, time_ms: host::unix_ms(), leaders, decisions })
+        };
+        let cut = cut.await;
         // The pause also ends by itself.
-        let _ = pause(cluster, &coordinators, 0);
+        let _ = pause(cluster, &coordinators, 0).await;
         cut
     }
 
     /// Fails if a coordinator may have decided a commit while the command took the cut.
-    pub(super) fn check_commits(&self, cluster: &mut Cluster) -> Result<()> {
+    pub(super) async fn check_commits(&self, cluster: &mut Cluster) -> Result<()> {
         for (at, offsets) in &self.decisions {
-            let mut harmless = 0;
-            for batch in cluster.batches(at, offsets.clone()) {
-                let batch = batch?;
+            let (mut harmless, mut batches) = (0, cluster.batches(at, offsets.clone()));
+            while let Some(batch) = batches.next().await? {
                 each_record(&batch.bytes, &batch.header, |_, record| {
                     let record = CoordinatorRecord {
                         key: record.key.unwrap_or_default().to_vec(),
@@ -94,49 +101,55 @@ impl Cut {
     }
 
     /// Fails if a former leader may have answered for the cut.
-    pub(super) fn check_leaders(&self, cluster: &mut Cluster, topics: &[Topic]) -> Result<()> {
-        let mut leaders = leaders(cluster, topics)?;
+    pub(super) async fn check_leaders(&self, cluster: &mut Cluster, topics: &[Topic]) -> Result<()> {
+        let mut leaders = leaders(cluster, topics).await?;
         leaders.retain(|at, _| !cluster.away.contains(at));
         if leaders == self.leaders { Ok(()) } else { Err("a partition got a new leader".into()) }
     }
 }
 
 /// The leaders of these topics and of the coordinators' topics.
-fn leaders(cluster: &mut Cluster, topics: &[Topic]) -> Result<BTreeMap<TopicPartition, Leader>> {
+async fn leaders(cluster: &mut Cluster, topics: &[Topic]) -> Result<BTreeMap<TopicPartition, Leader>> {
     let (names, mut all): (BTreeSet<&str>, _) =
-        (topics.iter().map(|topic| topic.name.as_str()).collect(), cluster.load_leaders(None)?);
+        (topics.iter().map(|topic| topic.name.as_str()).collect(), cluster.load_leaders(None).await?);
     all.retain(|at, _| is_internal_topic(&at.topic) || names.contains(at.topic.as_str()));
     Ok(all)
 }
 
 /// Asks every broker, even after one has failed.
-fn pause(cluster: &mut Cluster, brokers: &BTreeSet<i32>, ms: u64) -> Result<()> {
-    let answers: Vec<_> =
-        brokers.iter().map(|broker| cluster.order(Target::Broker(*broker), BackupOrder::PauseCommits(ms))).collect();
-    answers.into_iter().try_for_each(|answer| answer.map(drop))
+async fn pause(cluster: &mut Cluster, brokers: &BTreeSet<i32>, ms: u64) -> Result<()> {
+    let mut outcome = Ok(());
+    for broker in brokers {
+        outcome = outcome.and(cluster.order(Target::Broker(*broker), BackupOrder::PauseCommits(ms)).await.map(drop));
+    }
+    outcome
 }
 
 /// Whether a transaction has a partition without a leader. It can't get all its markers, and spans that gap anyway.
-fn is_stuck(cluster: &mut Cluster, id: &str) -> bool {
+async fn is_stuck(cluster: &mut Cluster, id: &str) -> bool {
     !cluster.away.is_empty()
-        && cluster.client.transaction(id).is_ok_and(|(_, described)| {
+        && cluster.client.transaction_async(id).await.is_ok_and(|(_, described)| {
             let is_away = |topic, number: &i32| cluster.away.contains(&TopicPartition::new(topic, *number));
             described.topics.iter().any(|it| it.partitions.iter().any(|number| is_away(&it.topic, number)))
         })
 }
 
-fn await_markers(cluster: &mut Cluster, broker: i32) -> Result<()> {
+async fn await_markers(cluster: &mut Cluster, broker: i32) -> Result<()> {
     let request = ListTransactionsRequest { state_filters: vec![State::PrepareCommit.name().into()], ..Default::default() };
-    let began = Instant::now();
+    let began = host::now();
     loop {
-        let answer = cluster.client.ask(Target::Broker(broker), &request)?;
+        let answer = cluster.client.ask_async(Target::Broker(broker), &request).await?;
         ottla_client::Failure::check(answer.error_code, None, || format!("the transactions of broker {broker}"))?;
-        let Some(waiting) = answer.transaction_states.iter().find(|it| !is_stuck(cluster, &it.transactional_id)) else {
-            return Ok(());
+        let mut listed = answer.transaction_states.iter();
+        let waiting = loop {
+            let Some(next) = listed.next() else { return Ok(()) };
+            if !is_stuck(cluster, &next.transactional_id).await {
+                break next;
+            }
         };
-        if began.elapsed() > Duration::from_millis(COMMIT_PAUSE_MS_MAX / 2) {
+        if host::since(began) > Duration::from_millis(COMMIT_PAUSE_MS_MAX / 2) {
             return Err(passing(format_args!("a partition of the transaction {}", waiting.transactional_id)));
         }
-        std::thread::sleep(MARKERS_POLL);
+        host::sleep(MARKERS_POLL).await;
     }
 }

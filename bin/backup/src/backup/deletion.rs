@@ -12,10 +12,9 @@ use super::lock::put_empty;
 use super::manifest::Manifest;
 use super::repository::{Repository, manifest_name};
 use crate::error::Result;
+use crate::host::{self, say};
 use crate::limits::MANIFEST_BYTES_MAX;
 use ottla_store::{BACKUPS, StoreError};
-use ottla_system::datetime::now_ms;
-use ottla_system::entropy::random_hex;
 use std::collections::BTreeSet;
 
 const OBJECTS_PER_NOTE: usize = 1_000;
@@ -38,60 +37,65 @@ fn file_name(name: &str) -> &str {
 
 impl Repository {
     /// Deletes backups, and the objects that no other one needs. Needs the lock.
-    pub(super) fn delete(&self, ids: &[String]) -> Result<()> {
-        let unused = self.unused_objects(ids)?;
+    pub(super) async fn delete(&self, ids: &[String]) -> Result<()> {
+        let unused = self.unused_objects(ids).await?;
         // With the objects first, a killed command would leave a backup that looks whole.
         for id in ids {
-            self.check_lock()?;
-            self.store.delete(&[manifest_name(id)])?;
+            self.check_lock().await?;
+            self.store.delete(&[manifest_name(id)]).await?;
         }
         let mut rest = unused.as_slice();
         while let Some(first) = rest.first() {
-            let named = |end: &str| format!("{BACKUPS}/deletions/{}-{end}", now_ms());
-            let (mut note, mut names) = (named(&random_hex::<8>()?), &rest[..rest.len().min(OBJECTS_PER_NOTE)]);
-            if let Err(error) = self.store.put(&note, vec![names.join("\n").into()]) {
+            let named = |end: &str| format!("{BACKUPS}/deletions/{}-{end}", host::unix_ms());
+            let (mut note, mut names) =
+                (named(&format!("{:016x}", host::random()? >> 64)), &rest[..rest.len().min(OBJECTS_PER_NOTE)]);
+            if let Err(error) = self.store.put(&note, vec![names.join("\n").into()]).await {
                 (note, names) = (named(file_name(first)), &rest[..1]);
-                put_empty(&self.store, &note, error)?;
+                put_empty(&self.store, &note, error).await?;
             }
             rest = &rest[names.len()..];
-            self.check_lock()?;
-            self.store.delete(names)?;
-            self.store.delete(&[note])?;
+            self.check_lock().await?;
+            self.store.delete(names).await?;
+            self.store.delete(&[note]).await?;
         }
-        let old = self.notes()?.into_iter().filter(|(_, time_ms)| now_ms().saturating_sub(*time_ms) > NOTE_MS);
-        self.store.delete(&old.map(|(name, _)| name).collect::<Vec<_>>())?;
-        eprintln!("Deleted backup {} and {} objects.", ids.join(", "), unused.len());
+        let old = self.notes().await?.into_iter().filter(|(_, time_ms)| host::unix_ms().saturating_sub(*time_ms) > NOTE_MS);
+        self.store.delete(&old.map(|(name, _)| name).collect::<Vec<_>>()).await?;
+        say!("Deleted backup {} and {} objects.", ids.join(", "), unused.len());
         Ok(())
     }
 
     /// The objects that only these backups need. Unless a backup may be running, they include those that interrupted runs have left.
-    fn unused_objects(&self, ids: &[String]) -> Result<Vec<String>> {
+    async fn unused_objects(&self, ids: &[String]) -> Result<Vec<String>> {
         let names = |manifest: Manifest| manifest.objects().map(|(folder, object)| object.name(&folder)).collect::<BTreeSet<_>>();
         // A run writes its draft before its objects, and its manifest before it deletes the draft. So this order misses no run.
-        let mut unused: BTreeSet<String> = self.objects()?.names().collect();
-        if let Some(draft) = self.draft()? {
-            unused = &ids.iter().flat_map(|id| self.read(id).map(names).unwrap_or_default()).collect() - &names(draft);
+        let mut unused: BTreeSet<String> = self.objects().await?.names().collect();
+        if let Some(draft) = self.draft().await? {
+            unused.clear();
+            for id in ids {
+                unused.extend(self.read(id).await.map(names).unwrap_or_default());
+            }
+            unused = &unused - &names(draft);
         }
-        for other in self.ids()?.iter().filter(|other| !ids.contains(other)) {
-            unused = &unused - &names(self.read(other)?);
+        for other in self.ids().await?.iter().filter(|other| !ids.contains(other)) {
+            unused = &unused - &names(self.read(other).await?);
         }
         Ok(unused.into_iter().collect())
     }
 
     /// The names and times of all notes.
-    fn notes(&self) -> Result<Vec<(String, i64)>> {
+    async fn notes(&self) -> Result<Vec<(String, i64)>> {
         let time = |name: &str| file_name(name).split_once('-')?.0.parse().ok();
-        let listed = self.store.list(&format!("{BACKUPS}/deletions"))?;
+        let listed = self.store.list(&format!("{BACKUPS}/deletions")).await?;
         Ok(listed.into_iter().filter_map(|it| time(&it.name).map(|time_ms| (it.name, time_ms))).collect())
     }
 
     /// The names of the doomed objects. Needs the lock, and must precede the listing of the objects: a note that is gone by now
     /// has had its effect.
-    pub(super) fn doomed(&self) -> Result<Doomed> {
+    pub(super) async fn doomed(&self) -> Result<Doomed> {
         let mut doomed = BTreeSet::new();
-        for (name, _) in self.notes()? {
+        for (name, _) in self.notes().await? {
             doomed.extend(file_name(&name).split_once('-').map(|(_, end)| end.to_owned()));
-            match self.store.get(&name, MANIFEST_BYTES_MAX) {
+            match self.store.get(&name, MANIFEST_BYTES_MAX).await {
                 Err(StoreError::Missing(_)) => {}
                 note => doomed.extend(String::from_utf8_lossy(&note?).lines().map(str::to_owned)),
             }

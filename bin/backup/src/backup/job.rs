@@ -24,16 +24,20 @@ fn name(text: &str) -> std::result::Result<String, String> {
 
 impl Job {
     /// Stores 0 unless the job has a time, so that a job that never succeeds raises the alert too.
-    pub(super) fn begin(&self, cluster: &mut Cluster) -> Result<()> {
+    pub(super) async fn begin(&self, cluster: &mut Cluster) -> Result<()> {
         let Some(group) = self.group() else { return Ok(()) };
-        if cluster.client.committed(&group, None)?.contains_key(&place()) { Ok(()) } else { self.succeed(cluster, 0) }
+        if cluster.client.committed_async(&group, None).await?.contains_key(&place()) {
+            Ok(())
+        } else {
+            self.succeed(cluster, 0).await
+        }
     }
 
     /// Stores the moment of a backup without gaps.
-    pub(super) fn succeed(&self, cluster: &mut Cluster, time_ms: i64) -> Result<()> {
+    pub(super) async fn succeed(&self, cluster: &mut Cluster, time_ms: i64) -> Result<()> {
         let Some(group) = self.group() else { return Ok(()) };
         let offsets = [(place(), Committed::at(time_ms / 1000))].into();
-        Ok(cluster.client.persist(|client| client.commit(&group, Committer::OUTSIDE, &offsets))?)
+        Ok(cluster.client.persist_async(async |client| client.commit_async(&group, Committer::OUTSIDE, &offsets).await).await?)
     }
 
     pub(super) fn name(&self) -> Option<&str> {

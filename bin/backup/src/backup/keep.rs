@@ -6,6 +6,7 @@
 use super::manifest::Manifest;
 use super::repository::Repository;
 use crate::error::Result;
+use crate::host::say;
 use crate::progress::warn;
 
 /// One value of the option.
@@ -46,7 +47,7 @@ struct Candidate {
 
 impl Keep {
     /// Deletes the backups that no rule keeps. `newest` must be published, and have no gaps.
-    pub(super) fn apply(&self, repository: &Repository, newest: &Manifest) -> Result<()> {
+    pub(super) async fn apply(&self, repository: &Repository, newest: &Manifest) -> Result<()> {
         if self.keep.is_empty() {
             return Ok(());
         }
@@ -54,9 +55,9 @@ impl Keep {
             warn("--keep deletes nothing after a backup without topics".to_owned());
             return Ok(());
         }
-        let (listing, mut series, mut others) = (repository.objects()?, Vec::new(), 0);
-        for id in repository.ids()?.into_iter().rev() {
-            let Some(it) = repository.read_if_sound(&id)? else {
+        let (listing, mut series, mut others) = (repository.objects().await?, Vec::new(), 0);
+        for id in repository.ids().await?.into_iter().rev() {
+            let Some(it) = repository.read_if_sound(&id).await? else {
                 return Err(
                     format!("backup {id} may need any object; if it is damaged, delete it with `ottla backup delete`").into()
                 );
@@ -71,10 +72,10 @@ impl Keep {
             series.push(Candidate { id, age_ms: newest.time_ms.saturating_sub(it.time_ms), is_good, is_partial: it.is_partial });
         }
         if others > 0 {
-            eprintln!("--keep leaves {others} backup(s) of another cluster, job, choice of topics or release alone.");
+            say!("--keep leaves {others} backup(s) of another cluster, job, choice of topics or release alone.");
         }
         let expired = expired(&self.keep, series);
-        if expired.is_empty() { Ok(()) } else { repository.delete(&expired) }
+        if expired.is_empty() { Ok(()) } else { repository.delete(&expired).await }
     }
 }
 

@@ -10,16 +10,16 @@
 //! conditional writes, which some stores lack, nor clocks that agree.
 
 use crate::error::Result;
+use crate::host::{self, Store};
+use crate::parallel::both;
 use crate::progress::warn;
 use bytes::Bytes;
-use ottla_store::{BACKUPS, Place, Store, StoreError};
-use ottla_system::entropy::{random_bytes, random_hex};
+use futures_channel::oneshot;
+use futures_util::future::{Either, select};
+use ottla_store::{BACKUPS, Place, StoreError};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::path::Path;
-use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
-use std::thread::{self, JoinHandle};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 const BEAT: &str = ".beat";
 const BEAT_INTERVAL: Duration = Duration::from_secs(2);
@@ -48,62 +48,72 @@ impl Default for Claim {
 impl Claim {
     /// Whether its process ran beside this one, and has ended. Nobody then has to wait for the lease.
     fn is_orphan(&self) -> bool {
-        let both = self.process.as_ref().zip(this_process());
-        both.is_some_and(|((space, id), (own, _))| *space == own && !Path::new(&format!("/proc/{id}")).exists())
+        let pair = self.process.as_ref().zip(host::process());
+        pair.is_some_and(|((space, id), (own, _))| *space == own && !host::is_running(*id))
     }
 }
 
-fn this_process() -> Option<(String, u32)> {
-    let boot = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()?;
-    let space = std::fs::read_link("/proc/self/ns/pid").ok()?;
-    Some((format!("{} {}", boot.trim(), space.display()), std::fs::read_link("/proc/self").ok()?.to_str()?.parse().ok()?))
-}
-
-/// The lock of a place. A drop releases it.
-#[derive(Debug)]
+/// The lock of a place.
+#[derive(Clone, Debug)]
 pub(super) struct Lock {
     store: Store,
     name: String,
-    /// The thread that raises the counter. It ends when the sender is dropped.
-    beating: Option<(Sender<()>, JoinHandle<()>)>,
 }
 
 impl Lock {
-    /// Fails if another command lives that has the lock. `prepare` runs before each write of a claim.
-    pub(super) fn take(store: &Store, command: &str, prepare: impl Fn() -> Result<()>) -> Result<Lock> {
-        let claim = Claim { command: command.to_owned(), lease_ms: LEASE_MS, process: this_process() };
+    /// Fails if another command lives that has the lock.
+    pub(super) async fn take(store: &Store, command: &str) -> Result<Lock> {
+        let claim = Claim { command: command.to_owned(), lease_ms: LEASE_MS, process: host::process() };
         let claim = Bytes::from(serde_json::to_vec(&claim).map_err(|error| error.to_string())?);
         for _ in 0..ATTEMPTS {
-            await_vacancy(store)?;
-            prepare()?;
-            let name = format!("{BACKUPS}/locks/{}", random_hex::<16>()?);
+            await_vacancy(store).await?;
+            store.prepare_backups().await?;
+            let lock = Lock { store: store.clone(), name: format!("{BACKUPS}/locks/{:032x}", host::random()?) };
             // A full disk still takes an empty file, which counts as a default claim. A deletion then makes room for the counter.
-            store.put(&name, vec![claim.clone()]).or_else(|error| put_empty(store, &name, error))?;
-            let mut lock = Lock { store: store.clone(), name, beating: None };
-            if claims(store)? == [lock.name.as_str()] {
-                lock.beat();
+            if let Err(error) = store.put(&lock.name, vec![claim.clone()]).await {
+                put_empty(store, &lock.name, error).await?;
+            }
+            let is_alone = claims(store).await.map(|claims| claims == [lock.name.as_str()]);
+            if matches!(is_alone, Ok(true)) {
                 return Ok(lock);
             }
-            drop(lock);
-            thread::sleep(Duration::from_millis(4 * u64::from(random_bytes::<1>()?[0])));
+            lock.release().await;
+            is_alone?;
+            host::sleep(Duration::from_millis(4 * u64::from(host::random()?.to_le_bytes()[0]))).await;
         }
         Err(format!("other commands keep asking for the lock of {}; run this one again later", store.place()).into())
     }
 
-    fn beat(&mut self) {
-        let (store, name, (sender, receiver)) = (self.store.clone(), format!("{}{BEAT}", self.name), channel::<()>());
-        let thread = thread::spawn(move || {
-            for count in (0_u64..).take_while(|_| receiver.recv_timeout(BEAT_INTERVAL) == Err(RecvTimeoutError::Timeout)) {
+    /// Raises the counter while the work lasts, and then releases the lock.
+    pub(super) async fn hold<T: Send>(self, work: impl AsyncFnOnce() -> T + Send) -> T {
+        let ((working, mut ended), name) = (oneshot::channel::<()>(), format!("{}{BEAT}", self.name));
+        let work = async move || {
+            let outcome = work().await;
+            drop(working);
+            outcome
+        };
+        let beat = async || {
+            let mut count = 0_u64;
+            while matches!(select(&mut ended, host::sleep(BEAT_INTERVAL)).await, Either::Right(_)) {
                 // If this fails for a whole lease, the command may lose its claim, and notices that.
-                let _ = store.put(&name, vec![count.to_string().into()]);
+                let _ = self.store.put(&name, vec![count.to_string().into()]).await;
+                count += 1;
             }
-        });
-        self.beating = Some((sender, thread));
+        };
+        let (outcome, ()) = both(work, beat).await;
+        self.release().await;
+        outcome
+    }
+
+    async fn release(self) {
+        if let Err(error) = remove(&self.store, &self.name).await {
+            warn(format!("the lock stays until it expires: {error}"));
+        }
     }
 
     /// Fails if another command may have had the lock since this one took it.
-    pub(super) fn check(&self) -> Result<()> {
-        match self.store.length(&self.name) {
+    pub(super) async fn check(&self) -> Result<()> {
+        match self.store.length(&self.name).await {
             Err(StoreError::Missing(_)) => {
                 Err(format!("the command has lost the lock of {}, which it did not renew in time", self.store.place()).into())
             }
@@ -112,55 +122,44 @@ impl Lock {
     }
 }
 
-impl Drop for Lock {
-    fn drop(&mut self) {
-        if let Some((sender, thread)) = self.beating.take() {
-            drop(sender);
-            let _ = thread.join();
-        }
-        if let Err(error) = remove(&self.store, &self.name) {
-            warn(format!("the lock stays until it expires: {error}"));
-        }
-    }
-}
-
 /// Writes an empty object after another write has failed with `error`, if the place is a folder.
-pub(super) fn put_empty(store: &Store, name: &str, error: StoreError) -> std::result::Result<(), StoreError> {
-    if matches!(store.place(), Place::Folder(_)) { store.put(name, Vec::new()).map_err(|_| error) } else { Err(error) }
+pub(super) async fn put_empty(store: &Store, name: &str, error: StoreError) -> std::result::Result<(), StoreError> {
+    if matches!(store.place(), Place::Folder(_)) { store.put(name, Vec::new()).await.map_err(|_| error) } else { Err(error) }
 }
 
-fn remove(store: &Store, claim: &str) -> Result<()> {
-    Ok(store.delete(&[format!("{claim}{BEAT}"), claim.to_owned()])?)
+async fn remove(store: &Store, claim: &str) -> Result<()> {
+    Ok(store.delete(&[format!("{claim}{BEAT}"), claim.to_owned()]).await?)
 }
 
 /// File managers and editors may have left other files beside the claims.
-fn claims(store: &Store) -> Result<Vec<String>> {
-    let names = store.list(&format!("{BACKUPS}/locks"))?.into_iter().map(|listed| listed.name);
+async fn claims(store: &Store) -> Result<Vec<String>> {
+    let names = store.list(&format!("{BACKUPS}/locks")).await?.into_iter().map(|listed| listed.name);
     Ok(names.filter(|name| name.rsplit('/').next().is_some_and(|last| last.bytes().all(|it| it.is_ascii_hexdigit()))).collect())
 }
 
-fn read(store: &Store, name: &str) -> Result<Option<Bytes>> {
-    match store.get(name, OBJECT_BYTES) {
+async fn read(store: &Store, name: &str) -> Result<Option<Bytes>> {
+    match store.get(name, OBJECT_BYTES).await {
         Err(StoreError::Missing(_) | StoreError::Damaged(_)) => Ok(None),
         bytes => Ok(Some(bytes?)),
     }
 }
 
 /// Waits until all claims are released or have expired. Fails as soon as one is renewed.
-fn await_vacancy(store: &Store) -> Result<()> {
-    let mut watched = BTreeMap::<String, (Option<Bytes>, Instant)>::new();
+async fn await_vacancy(store: &Store) -> Result<()> {
+    let mut watched = BTreeMap::<String, (Option<Bytes>, Duration)>::new();
     loop {
         let mut is_vacant = true;
-        for name in claims(store)? {
-            let claim: Claim = read(store, &name)?.and_then(|bytes| serde_json::from_slice(&bytes).ok()).unwrap_or_default();
-            let (asked_at, beat) = (Instant::now(), read(store, &format!("{name}{BEAT}"))?);
-            let (first, since) = watched.entry(name.clone()).or_insert_with(|| (beat.clone(), Instant::now()));
+        for name in claims(store).await? {
+            let claim: Claim =
+                read(store, &name).await?.and_then(|bytes| serde_json::from_slice(&bytes).ok()).unwrap_or_default();
+            let (asked_at, beat) = (host::now(), read(store, &format!("{name}{BEAT}")).await?);
+            let (first, since) = watched.entry(name.clone()).or_insert_with(|| (beat.clone(), host::now()));
             let (place, command) = (store.place(), &claim.command);
             if beat.is_some() && beat != *first {
                 return Err(format!("{place} is locked by {command}; run this command again when that one has ended").into());
             }
-            if claim.is_orphan() || asked_at.saturating_duration_since(*since) >= Duration::from_millis(claim.lease_ms.into()) {
-                remove(store, &name)?;
+            if claim.is_orphan() || asked_at.saturating_sub(*since) >= Duration::from_millis(claim.lease_ms.into()) {
+                remove(store, &name).await?;
             } else {
                 warn(format!("{place} has a lock of {command}; it expires in {} ms unless it is renewed", claim.lease_ms));
                 is_vacant = false;
@@ -169,38 +168,40 @@ fn await_vacancy(store: &Store) -> Result<()> {
         if is_vacant {
             return Ok(());
         }
-        thread::sleep(POLL);
+        host::sleep(POLL).await;
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use ottla_store::StoreSettings;
+    use crate::host::Opening;
 
     #[test]
     fn a_lock_excludes_others_until_it_is_released_or_expires() {
+        crate::real::run(exclude());
+    }
+
+    async fn exclude() {
         let folder = std::env::temp_dir().join(format!("ottla-lock-{}", std::process::id()));
-        let settings = StoreSettings::read(Place::Folder(folder.clone()), "", &|_| None, &|_| None).unwrap();
-        let store = Store::create(&settings).unwrap();
-        let take = |command| Lock::take(&store, command, || Ok(()));
-        let mut first = take("first").unwrap();
-        assert!(take("second").unwrap_err().to_string().contains("is locked by first"));
-        first.check().unwrap();
+        let opening = Opening { place: folder.to_str().unwrap(), config: None, patience: POLL, creates: true };
+        let store = host::open(&opening).unwrap();
+        let first = Lock::take(&store, "first").await.unwrap();
+        let second = first.hold(async || Lock::take(&store, "second").await).await;
+        assert!(second.unwrap_err().to_string().contains("is locked by first"));
 
         // The first command stalls, with a short lease.
-        let (sender, thread) = first.beating.take().unwrap();
-        drop(sender);
-        thread.join().unwrap();
-        store.put(&first.name, vec![r#"{"lease_ms":1}"#.into()]).unwrap();
-        let second = take("second").unwrap();
-        assert!(first.check().unwrap_err().to_string().contains("has lost the lock"));
-        drop(first);
-        second.check().unwrap();
-        drop(second);
-        assert_eq!(store.list(BACKUPS).unwrap(), []);
+        let first = Lock::take(&store, "first").await.unwrap();
+        first.check().await.unwrap();
+        store.put(&first.name, vec![r#"{"lease_ms":1}"#.into()]).await.unwrap();
+        let second = Lock::take(&store, "second").await.unwrap();
+        assert!(first.check().await.unwrap_err().to_string().contains("has lost the lock"));
+        first.release().await;
+        second.check().await.unwrap();
+        second.release().await;
+        assert!(store.list(BACKUPS).await.unwrap().iter().all(|left| left.name.ends_with(".keep")));
 
-        let (space, id) = this_process().unwrap();
+        let (space, id) = host::process().unwrap();
         let of = |space: &str, id| Claim { process: Some((space.to_owned(), id)), ..Claim::default() }.is_orphan();
         assert_eq!([of(&space, id), of(&space, u32::MAX), of("elsewhere", u32::MAX)], [false, true, false]);
         std::fs::remove_dir_all(folder).unwrap();

@@ -16,14 +16,17 @@ pub(crate) mod repository;
 mod restore;
 
 use self::repository::{PATIENCE, Source};
-use crate::error::{Result, exit_code};
+use crate::error::Result;
+use crate::host::{self, Host, Machine, say};
 use crate::parallel::Threads;
 use crate::progress::{Progress, size, warn};
+use crate::real;
 use clap::{Args, Subcommand};
 use ottla_store::StoreError;
+use ottla_tools::cli::Print;
 use ottla_tools::cli::output::{Report, Section};
-use ottla_tools::cli::{Print, print};
 use std::process::ExitCode;
+use std::rc::Rc;
 
 /// The end of the command's help.
 pub const BACKUP_EXAMPLES: &str = "\
@@ -86,23 +89,33 @@ impl BackupCommand {
     /// Runs it.
     #[must_use]
     pub fn run(self) -> ExitCode {
-        exit_code(match self {
-            BackupCommand::Create(command) => command.run(),
-            BackupCommand::List(command) => command.run(),
-            BackupCommand::Verify(command) => command.run(),
-            BackupCommand::Restore(command) => command.run(),
-            BackupCommand::Delete(command) => command.run(),
-        })
+        real::exit_code(self.perform())
+    }
+
+    /// The command for a simulator.
+    #[doc(hidden)]
+    pub fn machine(self, host: Rc<dyn Host>) -> Machine<'static> {
+        Machine::of_command(host, self.perform())
+    }
+
+    async fn perform(self) -> Result<()> {
+        match self {
+            BackupCommand::Create(command) => command.run().await,
+            BackupCommand::List(command) => command.run().await,
+            BackupCommand::Verify(command) => command.run().await,
+            BackupCommand::Restore(command) => command.run().await,
+            BackupCommand::Delete(command) => command.run().await,
+        }
     }
 }
 
 impl List {
-    fn run(self) -> Result<()> {
+    async fn run(self) -> Result<()> {
         let repository = self.source.open(PATIENCE)?;
         let (mut section, mut outcome) =
             (Section::new("backups", &["id", "cluster", "topics", "groups", "users", "bytes", "owner", "partial"]), Ok(()));
-        for id in repository.ids()? {
-            match repository.read(&id) {
+        for id in repository.ids().await? {
+            match repository.read(&id).await {
                 Ok(it) => {
                     if !it.gaps().is_empty() {
                         warn(format!("backup {id} has gaps; `ottla backup verify --backup {id}` names them"));
@@ -119,43 +132,46 @@ impl List {
                         it.is_partial.into(),
                     ]);
                 }
-                Err(error) => std::mem::replace(&mut outcome, Err(error)).unwrap_or_else(|earlier| eprintln!("error: {earlier}")),
+                Err(error) => std::mem::replace(&mut outcome, Err(error)).unwrap_or_else(|earlier| say!("error: {earlier}")),
             }
         }
         let mut report = Report::default();
         report.add(section);
-        self.print.report(&report)?;
+        host::report(&self.print, &report)?;
         outcome
     }
 }
 
 impl Verify {
-    fn run(self) -> Result<()> {
+    async fn run(self) -> Result<()> {
         let repository = self.source.open(PATIENCE)?;
-        let id = repository.choose(self.backup.as_deref())?;
+        let id = repository.choose(self.backup.as_deref()).await?;
         if self.backup.is_none() {
-            repository.doubt()?.into_iter().for_each(warn);
+            repository.doubt().await?.into_iter().for_each(warn);
         }
-        let (manifest, progress) = (repository.read(&id)?, Progress::new("verified"));
+        let (manifest, progress) = (repository.read(&id).await?, Progress::new("verified"));
         let objects: Vec<_> = manifest.objects().collect();
         progress.expect(manifest.bytes());
-        let verdicts = self.threads.map(
-            &objects,
-            || (),
-            |(), (folder, object)| {
-                let outcome = repository.batches(folder, object);
-                progress.advance(object.length, object.length);
-                match outcome {
-                    Err(error @ StoreError::Failed(_)) => Err(error.into()),
-                    outcome => Ok(outcome.inspect_err(|error| eprintln!("error: {error}")).is_ok()),
-                }
-            },
-        )?;
+        let verdicts = self
+            .threads
+            .map(
+                &objects,
+                || (),
+                async |(), (folder, object)| {
+                    let outcome = repository.batches(folder, object).await;
+                    progress.advance(object.length, object.length);
+                    match outcome {
+                        Err(error @ StoreError::Failed(_)) => Err(error.into()),
+                        outcome => Ok(outcome.inspect_err(|error| say!("error: {error}")).is_ok()),
+                    }
+                },
+            )
+            .await?;
         let gaps = manifest.gaps();
         print_gaps(&gaps);
         match verdicts.iter().filter(|is_whole| !**is_whole).count() {
             0 if !gaps.is_empty() => Err(format!("backup {id} has {} gap(s); its objects are whole", gaps.len()).into()),
-            0 => Ok(print(&format!("Backup {id} is whole: {} objects, {}.\n", objects.len(), size(manifest.bytes())))?),
+            0 => host::print(&format!("Backup {id} is whole: {} objects, {}.\n", objects.len(), size(manifest.bytes()))),
             bad => Err(format!(
                 "backup {id} has {bad} missing or damaged object(s); `ottla backup create --full` makes a backup without them"
             )
@@ -165,13 +181,13 @@ impl Verify {
 }
 
 impl Delete {
-    fn run(self) -> Result<()> {
+    async fn run(self) -> Result<()> {
         let repository = self.source.open(PATIENCE)?;
-        let id = repository.choose(Some(&self.backup))?;
-        repository.locked("`ottla backup delete`")?.delete(&[id])
+        let id = repository.choose(Some(&self.backup)).await?;
+        repository.locked("`ottla backup delete`", async |repository| repository.delete(&[id]).await).await
     }
 }
 
 fn print_gaps(gaps: &[String]) {
-    gaps.iter().for_each(|gap| eprintln!("error: {}", ottla_client::printable(gap)));
+    gaps.iter().for_each(|gap| say!("error: {}", ottla_client::printable(gap)));
 }

@@ -9,9 +9,10 @@ use super::repository::Repository;
 use crate::cluster::Cluster;
 use crate::error::{Result, some_of};
 use crate::groups::Pending;
+use crate::host;
 use ottla_core::controller::CONSUMER_OFFSETS;
 use std::collections::BTreeSet;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// A cluster with too few brokers for that topic has no id. The command waits so long for one.
 const ID_WAIT: Duration = Duration::from_secs(10);
@@ -65,8 +66,8 @@ impl Owner {
 
 impl Cluster {
     /// The running cluster. Retries.
-    pub(super) fn owner(&mut self) -> Result<Owner> {
-        let metadata = self.client.persist(|client| client.metadata(None))?;
+    pub(super) async fn owner(&mut self) -> Result<Owner> {
+        let metadata = self.client.persist_async(async |client| client.metadata_async(None).await).await?;
         let id = metadata.topics.iter().find(|topic| topic.name.as_deref() == Some(CONSUMER_OFFSETS));
         Ok(Owner {
             cluster: metadata.cluster_id.as_deref().unwrap_or_default().to_owned(),
@@ -78,27 +79,27 @@ impl Cluster {
     }
 
     /// The same, but a cluster without an id first creates the topic, as it does for its first group.
-    pub(super) fn identified_owner(&mut self) -> Result<Owner> {
-        let (began, mut owner) = (Instant::now(), self.owner()?);
+    pub(super) async fn identified_owner(&mut self) -> Result<Owner> {
+        let (began, mut owner) = (host::now(), self.owner().await?);
         if owner.id.is_some() {
             return Ok(owner);
         }
-        while owner.id.is_none() && began.elapsed() < ID_WAIT {
-            let _ = self.client.coordinator("ottla-backup");
-            std::thread::sleep(ID_POLL);
-            owner = self.owner()?;
+        while owner.id.is_none() && host::since(began) < ID_WAIT {
+            let _ = self.client.coordinator_async("ottla-backup").await;
+            host::sleep(ID_POLL).await;
+            owner = self.owner().await?;
         }
         // The new coordinators need a moment.
-        self.retry(|cluster| cluster.groups(Pending::Ignore))?;
+        self.retry(async |cluster| cluster.groups(Pending::Ignore).await).await?;
         Ok(owner)
     }
 }
 
 impl Repository {
     /// Fails if the newest backup is of another cluster.
-    pub(super) fn require_owner(&self, cluster: &Owner) -> Result<()> {
+    pub(super) async fn require_owner(&self, cluster: &Owner) -> Result<()> {
         let mut owner = None;
-        for manifest in self.predecessors()? {
+        for manifest in self.predecessors().await? {
             Owner::add(&mut owner, &manifest);
         }
         if owner.is_none_or(|owner| owner.continues_as(cluster)) {
@@ -114,14 +115,16 @@ impl Repository {
     }
 
     /// The reason why a restore of the newest backup would leave out chosen topics of an earlier one, if there is one.
-    pub(super) fn hidden_topics(&self, is_chosen: impl Fn(&str) -> bool) -> Result<Option<String>> {
-        let mut ids = self.ids()?;
-        let Some(newest) = ids.pop().map(|id| self.read(&id)).transpose()?.filter(|newest| newest.is_partial) else {
+    pub(super) async fn hidden_topics(&self, is_chosen: impl Fn(&str) -> bool) -> Result<Option<String>> {
+        let mut ids = self.ids().await?;
+        let Some(newest) = ids.pop() else { return Ok(None) };
+        let newest = self.read(&newest).await?;
+        if !newest.is_partial {
             return Ok(None);
-        };
+        }
         let present: BTreeSet<&str> = newest.topics.iter().map(|saved| saved.topic.name.as_str()).collect();
         for id in ids.iter().rev() {
-            let Some(earlier) = self.read_if_sound(id)? else { continue };
+            let Some(earlier) = self.read_if_sound(id).await? else { continue };
             let names = earlier.topics.iter().map(|saved| saved.topic.name.as_str());
             let hidden = some_of(names.filter(|name| is_chosen(name) && !present.contains(name)));
             // A backup with the same choice lacks only topics that were deleted.
@@ -136,10 +139,10 @@ impl Repository {
     }
 
     /// The reason why the newest backup may not be the one that the user wants, if there is one.
-    pub(super) fn doubt(&self) -> Result<Option<String>> {
+    pub(super) async fn doubt(&self) -> Result<Option<String>> {
         let (mut owner, mut doubt, mut earlier, mut with_topics, mut is_emptied) = (None, None, String::new(), None, false);
-        for id in self.ids()? {
-            let Some(manifest) = self.read_if_sound(&id)? else { continue };
+        for id in self.ids().await? {
+            let Some(manifest) = self.read_if_sound(&id).await? else { continue };
             if !Owner::add(&mut owner, &manifest) {
                 doubt = Some(format!("has backups of several clusters: {id} is of another one than {earlier}"));
             }

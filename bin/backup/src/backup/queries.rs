@@ -20,22 +20,22 @@ pub(crate) struct Queries(BTreeMap<(String, String, [u8; 4]), String>);
 
 impl Cluster {
     /// The queries that can run. One whose changelog is being imported can't. Retries.
-    pub(crate) fn queries(&mut self) -> Result<Queries> {
+    pub(crate) async fn queries(&mut self) -> Result<Queries> {
         let (own, mut queries) =
             (Selection { topic: vec!["_ottla-sql-*".to_owned()], ..Selection::default() }, Queries::default());
-        for topic in self.topics(&own)?.values().filter(|it| it.name.ends_with("-changelog") && it.import().is_none()) {
-            queries.read(self, topic).map_err(|error| format!("the inputs of a SQL query are unknown: {error}"))?;
+        for topic in self.topics(&own).await?.values().filter(|it| it.name.ends_with("-changelog") && it.import().is_none()) {
+            queries.read(self, topic).await.map_err(|error| format!("the inputs of a SQL query are unknown: {error}"))?;
         }
         Ok(queries)
     }
 }
 
 impl Queries {
-    fn read(&mut self, cluster: &mut Cluster, changelog: &Topic) -> Result<()> {
+    async fn read(&mut self, cluster: &mut Cluster, changelog: &Topic) -> Result<()> {
         let Some(at) = changelog.partitions().next() else { return Ok(()) };
-        let (extent, mut bytes) = (cluster.retry(|cluster| cluster.extent(&at))?, 0);
-        for batch in cluster.batches(&at, extent) {
-            let batch = batch?;
+        let (extent, mut bytes) = (cluster.retry(async |cluster| cluster.extent(&at).await).await?, 0);
+        let mut batches = cluster.batches(&at, extent);
+        while let Some(batch) = batches.next().await? {
             each_record(&batch.bytes, &batch.header, |_, record| {
                 let key = record.key.and_then(|key| key.strip_prefix(POSITION_PREFIX)?.split_first_chunk());
                 if let Some((partition, topic)) = key {
@@ -72,10 +72,14 @@ impl Queries {
     }
 
     /// Checks a copy that has no records yet, and deletes it if that fails. Only its creation shows which id it gets.
-    pub(crate) fn check_new(&self, cluster: &mut Cluster, copy: &Topic) -> Result<()> {
+    pub(crate) async fn check_new(&self, cluster: &mut Cluster, copy: &Topic) -> Result<()> {
         let outcome = self.check(&copy.name, Some(&copy.id));
         if let Err(error) = &outcome {
-            cluster.client.delete_topic(&copy.name).map_err(|also| format!("{error}; delete the empty copy too: {also}"))?;
+            cluster
+                .client
+                .delete_topic_async(&copy.name)
+                .await
+                .map_err(|also| format!("{error}; delete the empty copy too: {also}"))?;
         }
         outcome
     }

@@ -15,12 +15,11 @@ use super::lock::Lock;
 use super::manifest::Manifest;
 use crate::error::{Result, some_of};
 use crate::fetch::{Batch, take_batches};
+use crate::host::{self, Opening, Store};
 use crate::limits::MANIFEST_BYTES_MAX;
 use crate::progress::warn;
 use clap::Args;
-use ottla_store::{BACKUPS, KEYS, Listed, Place, SegmentObject, Store, StoreError, StoreSettings};
-use ottla_system::configuration::read_properties;
-use std::os::unix::fs::DirBuilderExt;
+use ottla_store::{BACKUPS, Listed, SegmentObject, StoreError};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -49,25 +48,20 @@ pub(crate) struct StoreConfig {
 
 impl Source {
     pub(super) fn open(&self, patience: Duration) -> Result<Repository> {
-        Ok(Repository { store: Store::open(&self.config.settings(&self.from)?.with_patience(patience))?, lock: None })
+        Ok(Repository { store: self.config.open(&self.from, patience)?, lock: None })
     }
 }
 
 impl StoreConfig {
     /// Opens a place, and creates it if it is a folder.
     pub(super) fn create(&self, place: &str, patience: Duration) -> Result<Repository> {
-        Ok(Repository { store: Store::create(&self.settings(place)?.with_patience(patience))?, lock: None })
+        let store = host::open(&Opening { place, config: self.store_config.as_deref(), patience, creates: true })?;
+        Ok(Repository { store, lock: None })
     }
 
     /// clap does not parse the place, because its error would repeat a password in a URL.
-    pub(crate) fn settings(&self, place: &str) -> Result<StoreSettings> {
-        let lines = self.store_config.as_deref().map(read_properties).transpose()?.unwrap_or_default();
-        if let Some(line) = lines.iter().find(|line| !KEYS.contains(&line.name.as_str())) {
-            return Err(format!("line {} of the --store-config file must set one of {}", line.number, KEYS.join(", ")).into());
-        }
-        let setting = |name: &str| lines.iter().rfind(|line| line.name == name).map(|line| line.value.clone());
-        let settings = StoreSettings::read(Place::parse(place)?, "", &setting, &|name| std::env::var(name).ok())?;
-        Ok(settings.with_origin(self.store_config.clone()))
+    pub(crate) fn open(&self, place: &str, patience: Duration) -> Result<Store> {
+        host::open(&Opening { place, config: self.store_config.as_deref(), patience, creates: false })
     }
 }
 
@@ -105,55 +99,40 @@ fn draft_name() -> String {
 }
 
 impl Repository {
-    /// Takes the lock for a command, until the repository is dropped.
-    pub(super) fn locked(self, command: &str) -> Result<Repository> {
-        let lock = Lock::take(&self.store, command, || self.make_folder())?;
-        Ok(Repository { lock: Some(lock), ..self })
+    /// Does the work of a command with the lock.
+    pub(super) async fn locked(self, command: &str, work: impl AsyncFnOnce(&Repository) -> Result<()> + Send) -> Result<()> {
+        let lock = Lock::take(&self.store, command).await?;
+        let locked = Repository { lock: Some(lock.clone()), ..self };
+        lock.hold(async || work(&locked).await).await
     }
 
-    fn make_folder(&self) -> Result<()> {
-        if let Place::Folder(path) = self.store.place() {
-            // Other users of the machine must read neither the records nor the credentials.
-            let made = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(path.join(BACKUPS));
-            made.and_then(|()| std::fs::File::open(path)?.sync_all())
-                .map_err(|why| format!("{} can't be written: {why}", path.display()))?;
-            // These files keep their folders, which a deletion needs, and which a full disk would refuse.
-            for name in ["locks", "deletions"].map(|folder| format!("{BACKUPS}/{folder}/folder.keep")) {
-                if !path.join(&name).exists() {
-                    let _ = self.store.put(&name, Vec::new());
-                }
-            }
-        }
-        Ok(())
-    }
-
-    pub(super) fn check_lock(&self) -> Result<()> {
-        self.lock.as_ref().ok_or("the command has not locked the place")?.check()
+    pub(super) async fn check_lock(&self) -> Result<()> {
+        self.lock.as_ref().ok_or("the command has not locked the place")?.check().await
     }
 
     /// The ids of all backups, oldest first. File managers and editors may have left other files beside them.
-    pub(super) fn ids(&self) -> Result<Vec<String>> {
-        let listed = self.store.list(&format!("{BACKUPS}/manifests"))?;
+    pub(super) async fn ids(&self) -> Result<Vec<String>> {
+        let listed = self.store.list(&format!("{BACKUPS}/manifests")).await?;
         let ids = listed.iter().filter_map(|it| it.name.strip_prefix(&manifest_name("")));
         Ok(ids.filter(|id| id.bytes().all(|byte| byte.is_ascii_digit() || byte == b'-')).map(str::to_owned).collect())
     }
 
     /// The id that the user has named, or else the newest one.
-    pub(super) fn choose(&self, named: Option<&str>) -> Result<String> {
-        let found = self.ids()?.into_iter().rfind(|id| named.is_none_or(|named| named == id));
+    pub(super) async fn choose(&self, named: Option<&str>) -> Result<String> {
+        let found = self.ids().await?.into_iter().rfind(|id| named.is_none_or(|named| named == id));
         let which = named.map_or(String::new(), |id| format!(" {id}; `ottla backup list` shows the ids"));
         found.ok_or_else(|| format!("{} has no backup{which}", self.store.place()).into())
     }
 
-    pub(super) fn read(&self, id: &str) -> Result<Manifest> {
+    pub(super) async fn read(&self, id: &str) -> Result<Manifest> {
         let name = &manifest_name(id);
-        Manifest::decode(name, self.store.get(name, MANIFEST_BYTES_MAX)?)
+        Manifest::decode(name, self.store.get(name, MANIFEST_BYTES_MAX).await?)
     }
 
     /// `None`, with a warning, if the manifest is gone, damaged or of a later release. Fails if the store does.
-    pub(super) fn read_if_sound(&self, id: &str) -> Result<Option<Manifest>> {
+    pub(super) async fn read_if_sound(&self, id: &str) -> Result<Option<Manifest>> {
         let name = &manifest_name(id);
-        let manifest = match self.store.get(name, MANIFEST_BYTES_MAX) {
+        let manifest = match self.store.get(name, MANIFEST_BYTES_MAX).await {
             Err(error @ StoreError::Failed(_)) => return Err(error.into()),
             bytes => bytes.map_err(Into::into).and_then(|bytes| Manifest::decode(name, bytes)),
         };
@@ -161,18 +140,18 @@ impl Repository {
     }
 
     /// The draft, unless there is none or it is damaged.
-    pub(super) fn draft(&self) -> Result<Option<Manifest>> {
-        match self.store.get(&draft_name(), MANIFEST_BYTES_MAX) {
+    pub(super) async fn draft(&self) -> Result<Option<Manifest>> {
+        match self.store.get(&draft_name(), MANIFEST_BYTES_MAX).await {
             Err(StoreError::Missing(_) | StoreError::Damaged(_)) => Ok(None),
             bytes => Ok(Manifest::decode(&draft_name(), bytes?).ok()),
         }
     }
 
     /// The backups that a new one builds on, oldest first: the newest one with all topics, and those after it.
-    pub(super) fn predecessors(&self) -> Result<Vec<Manifest>> {
+    pub(super) async fn predecessors(&self) -> Result<Vec<Manifest>> {
         let mut found: Vec<Manifest> = Vec::new();
-        for id in self.ids()?.iter().rev().take(PREDECESSORS) {
-            if let Some(manifest) = self.read_if_sound(id)? {
+        for id in self.ids().await?.iter().rev().take(PREDECESSORS) {
+            if let Some(manifest) = self.read_if_sound(id).await? {
                 found.insert(0, manifest);
             }
             if found.first().is_some_and(|oldest| !oldest.is_partial) {
@@ -182,33 +161,34 @@ impl Repository {
         Ok(found)
     }
 
-    pub(super) fn write_draft(&self, manifest: &Manifest) -> Result<()> {
-        self.check_lock()?;
-        Ok(self.store.put(&draft_name(), manifest.encode()?)?)
+    pub(super) async fn write_draft(&self, manifest: &Manifest) -> Result<()> {
+        self.check_lock().await?;
+        Ok(self.store.put(&draft_name(), manifest.encode()?).await?)
     }
 
-    pub(super) fn publish(&self, id: &str, manifest: &Manifest) -> Result<()> {
-        self.require_objects(manifest)?;
-        self.check_lock()?;
-        self.store.put(&manifest_name(id), manifest.encode()?)?;
+    pub(super) async fn publish(&self, id: &str, manifest: &Manifest) -> Result<()> {
+        self.require_objects(manifest).await?;
+        self.check_lock().await?;
+        self.store.put(&manifest_name(id), manifest.encode()?).await?;
         // A deletion that has taken the lock meanwhile may not have seen this manifest.
-        if let Err(error) = self.check_lock() {
+        if let Err(error) = self.check_lock().await {
             self.store
                 .delete(&[manifest_name(id)])
+                .await
                 .map_err(|also| format!("{error}, and backup {id} may lack objects: {also}"))?;
             return Err(error);
         }
-        Ok(self.store.delete(&[draft_name()])?)
+        Ok(self.store.delete(&[draft_name()]).await?)
     }
 
-    pub(super) fn objects(&self) -> Result<Listing> {
-        let listed = self.store.list(&format!("{BACKUPS}/topics"))?;
+    pub(super) async fn objects(&self) -> Result<Listing> {
+        let listed = self.store.list(&format!("{BACKUPS}/topics")).await?;
         Ok(Listing(listed.into_iter().filter(|listed| SegmentObject::parse(listed).is_some()).collect()))
     }
 
     /// Fails unless the place lists each object of the manifest with the right length.
-    pub(super) fn require_objects(&self, manifest: &Manifest) -> Result<()> {
-        let listing = self.objects()?;
+    pub(super) async fn require_objects(&self, manifest: &Manifest) -> Result<()> {
+        let listing = self.objects().await?;
         let missing = manifest.objects().filter(|(folder, object)| !listing.has(folder, object));
         let missing = some_of(missing.map(|(folder, object)| object.name(&folder)));
         if missing.is_empty() {
@@ -219,8 +199,8 @@ impl Repository {
     }
 
     /// Reads an object, and checks it and its batches.
-    pub(super) fn batches(&self, folder: &str, object: &SegmentObject) -> std::result::Result<Vec<Batch>, StoreError> {
-        let mut bytes = self.store.get_segment(folder, object)?;
+    pub(super) async fn batches(&self, folder: &str, object: &SegmentObject) -> std::result::Result<Vec<Batch>, StoreError> {
+        let mut bytes = self.store.get_segment(folder, object).await?;
         take_batches(&mut bytes).ok().filter(|_| bytes.is_empty()).ok_or_else(|| StoreError::Damaged(object.name(folder)))
     }
 }

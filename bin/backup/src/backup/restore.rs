@@ -10,6 +10,7 @@ use crate::access::acl_of;
 use crate::cluster::Cluster;
 use crate::error::{Result, some_of};
 use crate::groups::{ActiveGroups, keep_topics};
+use crate::host::{self, say};
 use crate::origin::Origin;
 use crate::parallel::Threads;
 use crate::progress::{Progress, size, warn};
@@ -52,12 +53,12 @@ pub struct Restore {
 }
 
 impl Restore {
-    pub(super) fn run(self) -> Result<()> {
+    pub(super) async fn run(self) -> Result<()> {
         let repository = self.source.open(self.reach.patience())?;
-        let (id, cluster) = (repository.choose(self.backup.as_deref())?, &mut Cluster::target(&self.reach));
-        cluster.require_super_user()?;
-        let id = if self.backup.is_some() { id } else { self.default_backup(&repository, cluster, id)? };
-        let mut manifest = self.select(repository.read(&id)?)?;
+        let (id, cluster) = (repository.choose(self.backup.as_deref()).await?, &mut Cluster::target(&self.reach));
+        cluster.require_super_user().await?;
+        let id = if self.backup.is_some() { id } else { self.default_backup(&repository, cluster, id).await? };
+        let mut manifest = self.select(repository.read(&id).await?)?;
         // A whole backup of a cluster without topics can still have its users and ACLs.
         let has_access = !manifest.users.is_empty() || !manifest.acls.is_empty() || !manifest.quotas.is_empty();
         if manifest.topics.is_empty() && (manifest.is_partial || !self.selection.exclude_topic.is_empty() || !has_access) {
@@ -65,26 +66,27 @@ impl Restore {
         }
         self.allow(&manifest.gaps())?;
         if !self.skip_damage {
-            repository.require_objects(&manifest).map_err(|error| format!("{error}; {WAYS_AROUND_DAMAGE}"))?;
+            repository.require_objects(&manifest).await.map_err(|error| format!("{error}; {WAYS_AROUND_DAMAGE}"))?;
         }
         let mut topics: Vec<Topic> = manifest.topics.iter().map(|saved| self.copy_of(&saved.topic)).collect::<Result<_>>()?;
-        cluster.require_level(&topics, || Ok(manifest.settings.clone()), !manifest.acls.is_empty())?;
+        cluster.require_level(&topics, async || Ok(manifest.settings.clone()), !manifest.acls.is_empty()).await?;
         topics.iter().for_each(|topic| warn_of_retention(topic, manifest.time_ms));
-        self.prepare(cluster, &id, &manifest, &topics)?;
-        eprintln!("Restoring {} from backup {id}.", size(manifest.bytes()));
+        self.prepare(cluster, &id, &manifest, &topics).await?;
+        say!("Restoring {} from backup {id}.", size(manifest.bytes()));
         let (gaps, closed) = self
             .import(&repository, &manifest, &topics)
+            .await
             .map_err(|error| format!("{error}. The topics refuse producers until a restore finishes"))?;
         topics.retain(|topic| !closed.contains(&topic.name));
         keep_topics(&mut manifest.groups, |topic| !closed.contains(topic));
         // Earlier, the topic of an unfinished restore could not be deleted.
-        cluster.add_letters(&manifest.settings, !manifest.acls.is_empty())?;
-        self.active.check("in this cluster", &cluster.set_offsets(&manifest.groups)?)?;
-        cluster.add_users(&manifest.users)?;
+        cluster.add_letters(&manifest.settings, !manifest.acls.is_empty()).await?;
+        self.active.check("in this cluster", &cluster.set_offsets(&manifest.groups).await?)?;
+        cluster.add_users(&manifest.users).await?;
         // Earlier, a quota would slow the import down.
-        cluster.add_quotas(&manifest.quotas)?;
-        cluster.open(&topics.iter().map(|topic| topic.name.as_str()).collect::<Vec<_>>())?;
-        eprintln!("Restored {} topics, {} groups and {} users.", topics.len(), manifest.groups.len(), manifest.users.len());
+        cluster.add_quotas(&manifest.quotas).await?;
+        cluster.open(&topics.iter().map(|topic| topic.name.as_str()).collect::<Vec<_>>()).await?;
+        say!("Restored {} topics, {} groups and {} users.", topics.len(), manifest.groups.len(), manifest.users.len());
         super::print_gaps(&gaps);
         if !closed.is_empty() {
             let remedy = format!("to finish them, run the command again with --backup {id} and --topic");
@@ -94,15 +96,15 @@ impl Restore {
     }
 
     /// The backup of an unfinished restore of the chosen topics, or else the newest one. Fails if the user has to choose.
-    fn default_backup(&self, repository: &Repository, cluster: &mut Cluster, newest: String) -> Result<String> {
-        let (present, ids) = (cluster.topics(&Selection::default())?, repository.ids()?);
+    async fn default_backup(&self, repository: &Repository, cluster: &mut Cluster, newest: String) -> Result<String> {
+        let (present, ids) = (cluster.topics(&Selection::default()).await?, repository.ids().await?);
         let is_chosen = |topic: &&Topic| match &self.new_name {
             Some(name) => *name == topic.name,
             None => self.selection.has(&topic.name) && matches!(topic.origin(), Some(Origin::Backup { keeps_id: true, .. })),
         };
         let begun: BTreeSet<&str> = present.values().filter(is_chosen).filter_map(backup_of).collect();
         let doubt = match Vec::from_iter(ids.into_iter().filter(|id| begun.contains(id.as_str()))).as_slice() {
-            [] => repository.doubt()?.or(repository.hidden_topics(|name| self.selection.has(name))?),
+            [] => repository.doubt().await?.or(repository.hidden_topics(|name| self.selection.has(name)).await?),
             [id] => return Ok(id.clone()),
             several => Some(format!("the cluster has unfinished restores of the backups {}", some_of(several))),
         };
@@ -149,8 +151,8 @@ impl Restore {
     }
 
     /// Creates the topics, after the ACLs that protect them and the settings that they inherit.
-    fn prepare(&self, cluster: &mut Cluster, id: &str, manifest: &Manifest, topics: &[Topic]) -> Result<()> {
-        let (present, keeps_id) = (cluster.topics(&Selection::default())?, self.new_name.is_none());
+    async fn prepare(&self, cluster: &mut Cluster, id: &str, manifest: &Manifest, topics: &[Topic]) -> Result<()> {
+        let (present, keeps_id) = (cluster.topics(&Selection::default()).await?, self.new_name.is_none());
         let origin = |topic: &Topic| Origin::Backup { backup: id, original: &topic.id, keeps_id }.to_string();
         let taken = topics.iter().filter_map(|topic| present.get(&topic.name).filter(|own| own.import() != Some(&origin(topic))));
         let taken =
@@ -159,25 +161,30 @@ impl Restore {
             let ways = "delete them, leave them out with --exclude-topic, or restore one with --topic NAME --as NEW";
             return Err(format!("a restore never overwrites a topic, and the cluster has {taken}; {ways}").into());
         }
-        let queries = cluster.queries()?;
-        cluster.add_acls(
-            &manifest.acls.iter().map(acl_of).collect::<Option<_>>().ok_or("the backup has an ACL of an unknown kind")?,
-        )?;
-        cluster.add_settings(&manifest.settings)?;
-        let prepare = |cluster: &mut Cluster, topic: &Topic| {
+        let queries = cluster.queries().await?;
+        cluster
+            .add_acls(&manifest.acls.iter().map(acl_of).collect::<Option<_>>().ok_or("the backup has an ACL of an unknown kind")?)
+            .await?;
+        cluster.add_settings(&manifest.settings).await?;
+        let prepare = async |cluster: &mut Cluster, topic: &Topic| {
             if let Some(copy) = present.get(&topic.name) {
                 queries.check(&copy.name, Some(&copy.id))?;
-                return cluster.align(topic, copy);
+                return cluster.align(topic, copy).await;
             }
-            let copy = cluster.create_copy(topic, &origin(topic), self.replication)?;
-            queries.check_new(cluster, &copy)?;
-            cluster.align(topic, &copy)
+            let copy = cluster.create_copy(topic, &origin(topic), self.replication).await?;
+            queries.check_new(cluster, &copy).await?;
+            cluster.align(topic, &copy).await
         };
-        self.threads.map(topics, || Cluster::target(&self.reach), prepare).map(drop)
+        self.threads.map(topics, || Cluster::target(&self.reach), prepare).await.map(drop)
     }
 
     /// Returns a sentence for each gap, and the topics with a partition that has failed.
-    fn import(&self, repository: &Repository, manifest: &Manifest, topics: &[Topic]) -> Result<(Vec<String>, BTreeSet<String>)> {
+    async fn import(
+        &self,
+        repository: &Repository,
+        manifest: &Manifest,
+        topics: &[Topic],
+    ) -> Result<(Vec<String>, BTreeSet<String>)> {
         let (mut imports, progress) = (Vec::new(), Progress::new("restored"));
         progress.expect(manifest.bytes());
         for (saved, topic) in manifest.topics.iter().zip(topics) {
@@ -190,29 +197,29 @@ impl Restore {
             }));
         }
         let has_waited = AtomicBool::new(false);
-        let import = |cluster: &mut Cluster, it: &Import<'_>| {
+        let import = async |cluster: &mut Cluster, it: &Import<'_>| {
             // The command waits for missing leaders once, and not for each partition.
             if has_waited.load(Ordering::Relaxed)
-                && let Err(error) = cluster.leader(&it.at)
+                && let Err(error) = cluster.leader(&it.at).await
             {
                 cluster.forget_leaders();
                 return Ok(Err(error));
             }
-            let outcome = it.run(cluster, &progress);
+            let outcome = it.run(cluster, &progress).await;
             if let Err(error) = &outcome {
                 has_waited.fetch_or(error.may_pass(), Ordering::Relaxed);
                 // Without the cluster or the place, no other partition can succeed.
-                cluster.require_super_user()?;
-                repository.ids()?;
+                cluster.require_super_user().await?;
+                repository.ids().await?;
             }
             Ok(outcome)
         };
         let (mut gaps, mut closed) = (manifest.gaps(), BTreeSet::new());
-        for (it, outcome) in imports.iter().zip(self.threads.map(&imports, || Cluster::target(&self.reach), import)?) {
+        for (it, outcome) in imports.iter().zip(self.threads.map(&imports, || Cluster::target(&self.reach), import).await?) {
             match outcome {
                 Ok(found) => gaps.extend(found),
                 Err(error) => {
-                    eprintln!("error: {} is not restored: {error}", it.at);
+                    say!("error: {} is not restored: {error}", it.at);
                     closed.insert(it.at.topic.to_string());
                 }
             }
@@ -245,7 +252,7 @@ pub(super) fn backup_of(topic: &Topic) -> Option<&str> {
 }
 
 fn warn_of_retention(topic: &Topic, backup_ms: i64) {
-    let age_ms = ottla_system::datetime::now_ms().saturating_sub(backup_ms);
+    let age_ms = host::unix_ms().saturating_sub(backup_ms);
     let is_over = topic.setting("retention.ms").and_then(|ms| ms.parse().ok()).is_some_and(|ms| (0..age_ms).contains(&ms));
     if is_over && topic.setting("cleanup.policy").is_some_and(|policy| policy.contains("delete")) {
         let remedy = "to keep them, stop the command and add --config retention.ms=-1";

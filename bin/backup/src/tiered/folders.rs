@@ -6,10 +6,11 @@
 
 use crate::backup::repository::StoreConfig;
 use crate::error::Result;
+use crate::host::Store;
 use crate::topics::Selection;
 use ottla_core::protocol::Uuid;
 use ottla_core::remote::log_of_folder;
-use ottla_store::{Store, checksum};
+use ottla_store::checksum;
 use std::time::Duration;
 
 const ROOT: &str = "tiered";
@@ -41,7 +42,7 @@ pub(super) struct Folder {
 
 impl Source {
     pub(super) fn open(&self, patience: Duration) -> Result<Store> {
-        Ok(Store::open(&self.config.settings(&self.from)?.with_patience(patience))?)
+        self.config.open(&self.from, patience)
     }
 }
 
@@ -85,19 +86,19 @@ impl Folder {
 }
 
 /// The folders of one cluster or of all, ascending. Names that no broker would write are left out.
-pub(super) fn folders(store: &Store, cluster: Option<&str>) -> Result<Vec<Folder>> {
+pub(super) async fn folders(store: &Store, cluster: Option<&str>) -> Result<Vec<Folder>> {
     let is_birth = |name: &str| u64::from_str_radix(name, 16).is_ok_and(|number| format!("{number:016x}") == name);
     let mut all = Vec::new();
-    for birth in store.children(ROOT)?.iter().filter(|name| is_birth(name) && cluster.is_none_or(|named| named == *name)) {
-        all.extend(store.children(&format!("{ROOT}/{birth}"))?.iter().filter_map(|name| Folder::parse(birth, name)));
+    for birth in store.children(ROOT).await?.iter().filter(|name| is_birth(name) && cluster.is_none_or(|named| named == *name)) {
+        all.extend(store.children(&format!("{ROOT}/{birth}")).await?.iter().filter_map(|name| Folder::parse(birth, name)));
     }
     all.sort();
     Ok(all)
 }
 
 /// The same, of the chosen topics. Fails if the place lacks the cluster or one of the topics.
-pub(super) fn selected(store: &Store, cluster: Option<&str>, selection: &Selection) -> Result<Vec<Folder>> {
-    let mut all = folders(store, cluster)?;
+pub(super) async fn selected(store: &Store, cluster: Option<&str>, selection: &Selection) -> Result<Vec<Folder>> {
+    let mut all = folders(store, cluster).await?;
     if let Some(cluster) = cluster.filter(|_| all.is_empty()) {
         return Err(
             format!("{} has no objects of cluster {cluster}; `ottla tiered list` shows the clusters", store.place()).into()

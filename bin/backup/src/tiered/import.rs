@@ -7,12 +7,12 @@ use super::walk::{Step, Walk, offsets_text};
 use crate::cluster::Cluster;
 use crate::error::Result;
 use crate::fetch::Batch;
+use crate::host::Store;
 use crate::parallel::read_ahead;
 use crate::progress::{Progress, warn};
 use ottla_client::TopicPartition;
 use ottla_core::ids::{LeaderEpoch, Offset};
 use ottla_core::record::{EndMarker, ImportRun};
-use ottla_store::Store;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
@@ -44,14 +44,14 @@ pub(super) fn add_gap(gaps: &mut Vec<Range<i64>>, gap: Range<i64>) {
 
 impl Cluster {
     /// Whether a partition with this extent has the first and the last of these batches that has records. Retries.
-    pub(super) fn has_batches(&mut self, at: &TopicPartition, extent: &Range<i64>, batches: &[Batch]) -> Result<bool> {
+    pub(super) async fn has_batches(&mut self, at: &TopicPartition, extent: &Range<i64>, batches: &[Batch]) -> Result<bool> {
         let mut headers = batches.iter().map(|batch| &batch.header).filter(|header| header.record_count > 0);
         for header in [headers.next(), headers.next_back()].into_iter().flatten() {
             let offset = header.offset_last().0;
             if !extent.contains(&offset) {
                 return Ok(false);
             }
-            let own = self.retry(|cluster| cluster.batch_at(at, offset))?.header;
+            let own = self.retry(async |cluster| cluster.batch_at(at, offset).await).await?.header;
             if (own.base_offset, own.crc) != (header.base_offset, header.crc) {
                 return Ok(false);
             }
@@ -62,45 +62,50 @@ impl Cluster {
 
 impl Import<'_> {
     /// Without `skips_damage`, the import stays open after the first gap.
-    pub(super) fn run(&self, cluster: &mut Cluster, progress: &Progress) -> Result<Imported> {
+    pub(super) async fn run(&self, cluster: &mut Cluster, progress: &Progress) -> Result<Imported> {
         let (at, start) = (&self.at, self.segments.offsets().start);
-        let extent = cluster.retry(|cluster| cluster.extent(at))?;
+        let extent = cluster.retry(async |cluster| cluster.extent(at).await).await?;
         let (mut end, mut open, mut done) = (Offset(extent.end), BTreeMap::new(), Imported { end: start, ..Imported::default() });
         let is_stopped = |done: &Imported| !self.skips_damage && !done.gaps.is_empty();
-        let outcome = read_ahead(Walk::new(self.segments, Some(self.store)), |step| {
-            match step {
-                Step::Fault(_, fault) => warn(format!("{at}: {fault}")),
-                Step::LeftOut(offsets, why) => {
-                    warn(format!("{at}: objects with the {} are left out: {why}", offsets_text(&offsets)))
-                }
-                Step::Gap(gap) => {
-                    done.cut += if self.skips_damage { self.cut(&mut open, gap.start) } else { 0 };
-                    done.end = gap.end;
-                    add_gap(&mut done.gaps, gap.clone());
-                    if self.skips_damage && !self.is_open {
-                        end = self.skip(cluster, end, &gap)?;
+        let mut walk = Walk::new(self.segments, Some(self.store));
+        let outcome = read_ahead(
+            async || walk.next().await,
+            async |step| {
+                match step {
+                    Step::Fault(_, fault) => warn(format!("{at}: {fault}")),
+                    Step::LeftOut(offsets, why) => {
+                        warn(format!("{at}: objects with the {} are left out: {why}", offsets_text(&offsets)))
+                    }
+                    Step::Gap(gap) => {
+                        done.cut += if self.skips_damage { self.cut(&mut open, gap.start) } else { 0 };
+                        done.end = gap.end;
+                        add_gap(&mut done.gaps, gap.clone());
+                        if self.skips_damage && !self.is_open {
+                            end = self.skip(cluster, end, &gap).await?;
+                        }
+                    }
+                    Step::Batches(batches, after) => {
+                        let bytes = batches.iter().map(|batch| batch.bytes.len() as u64).sum();
+                        progress.advance(bytes, bytes);
+                        batches.iter().for_each(|batch| follow(&mut open, batch));
+                        let old = batches.partition_point(|batch| self.is_open || batch.header.base_offset.0 < extent.end);
+                        let offsets = std::mem::replace(&mut done.end, after)..after;
+                        if !cluster.has_batches(at, &extent, &batches[..old]).await? {
+                            warn(format!("{at} lacks records that the objects have; delete the topic to recover it again"));
+                            add_gap(&mut done.gaps, offsets);
+                        }
+                        if !self.is_open && !is_stopped(&done) {
+                            let mut run = ImportRun::new(end);
+                            let pushed = batches.into_iter().skip(old).try_for_each(|batch| run.push(&batch.header, batch.bytes));
+                            pushed.map_err(|why| format!("{at}: {why}"))?;
+                            end = cluster.import(at, run).await?;
+                        }
                     }
                 }
-                Step::Batches(batches, after) => {
-                    let bytes = batches.iter().map(|batch| batch.bytes.len() as u64).sum();
-                    progress.advance(bytes, bytes);
-                    batches.iter().for_each(|batch| follow(&mut open, batch));
-                    let old = batches.partition_point(|batch| self.is_open || batch.header.base_offset.0 < extent.end);
-                    let offsets = std::mem::replace(&mut done.end, after)..after;
-                    if !cluster.has_batches(at, &extent, &batches[..old])? {
-                        warn(format!("{at} lacks records that the objects have; delete the topic to recover it again"));
-                        add_gap(&mut done.gaps, offsets);
-                    }
-                    if !self.is_open && !is_stopped(&done) {
-                        let mut run = ImportRun::new(end);
-                        let pushed = batches.into_iter().skip(old).try_for_each(|batch| run.push(&batch.header, batch.bytes));
-                        pushed.map_err(|why| format!("{at}: {why}"))?;
-                        end = cluster.import(at, run)?;
-                    }
-                }
-            }
-            if is_stopped(&done) { Err("the import stops at a gap".into()) } else { Ok(()) }
-        });
+                if is_stopped(&done) { Err("the import stops at a gap".into()) } else { Ok(()) }
+            },
+        )
+        .await;
         if is_stopped(&done) {
             return Ok(done);
         }
@@ -109,11 +114,11 @@ impl Import<'_> {
         if !self.is_open {
             let mut run = ImportRun::new(end);
             run.skip_to(Offset(done.end))?;
-            let end = cluster.import(at, run)?;
+            let end = cluster.import(at, run).await?;
             if start > 0 {
-                cluster.client.delete_records(&at.topic, at.partition, start)?;
+                cluster.client.delete_records_async(&at.topic, at.partition, start).await?;
             }
-            cluster.abort_and_end_import(at, end)?;
+            cluster.abort_and_end_import(at, end).await?;
         }
         Ok(done)
     }
@@ -137,12 +142,12 @@ impl Import<'_> {
 
     /// Moves the end over a gap, and aborts the open transactions in it: their markers may have been there. If the gap has too few
     /// offsets, the index tells which of them must not share the outcome of their producers' next ones.
-    fn skip(&self, cluster: &mut Cluster, end: Offset, gap: &Range<i64>) -> Result<Offset> {
+    async fn skip(&self, cluster: &mut Cluster, end: Offset, gap: &Range<i64>) -> Result<Offset> {
         if gap.end <= end.0 {
             return Ok(end);
         }
         let (at, room) = (&self.at, usize::try_from(gap.end - end.0).unwrap_or(usize::MAX));
-        let (mut open, mut run) = (cluster.client.producers(at, None)?, ImportRun::new(end));
+        let (mut open, mut run) = (cluster.client.producers_async(at, None).await?, ImportRun::new(end));
         open.retain(|producer| producer.current_txn_start_offset >= 0);
         if open.len() > room {
             let unknown = || format!("{at}: no index tells which transactions were aborted at the {}", offsets_text(gap));
@@ -157,7 +162,7 @@ impl Import<'_> {
             run.push(&batch.header, batch.bytes.freeze())?;
         }
         run.skip_to(Offset(gap.end))?;
-        cluster.import(at, run)
+        cluster.import(at, run).await
     }
 }
 

@@ -20,14 +20,17 @@ mod walk;
 use self::folders::{Source, selected};
 use self::segments::Segments;
 use crate::backup::repository::PATIENCE;
-use crate::error::{Result, exit_code};
+use crate::error::Result;
+use crate::host::{self, Host, Machine};
 use crate::parallel::Threads;
+use crate::real;
 use crate::topics::Selection;
 use clap::{Args, Subcommand};
 use ottla_system::datetime;
 use ottla_tools::cli::Print;
 use ottla_tools::cli::output::{Report, Section};
 use std::process::ExitCode;
+use std::rc::Rc;
 use std::time::{Duration, UNIX_EPOCH};
 
 /// The end of the command's help.
@@ -85,47 +88,62 @@ impl TieredCommand {
     /// Runs it.
     #[must_use]
     pub fn run(self) -> ExitCode {
-        exit_code(match self {
-            TieredCommand::List(command) => command.run(),
-            TieredCommand::Verify(command) => command.run(),
-            TieredCommand::Recover(command) => command.run(),
-            TieredCommand::Orphans(command) => command.run(),
-        })
+        real::exit_code(self.perform())
+    }
+
+    /// The command for a simulator.
+    #[doc(hidden)]
+    pub fn machine(self, host: Rc<dyn Host>) -> Machine<'static> {
+        Machine::of_command(host, self.perform())
+    }
+
+    async fn perform(self) -> Result<()> {
+        match self {
+            TieredCommand::List(command) => command.run().await,
+            TieredCommand::Verify(command) => command.run().await,
+            TieredCommand::Recover(command) => command.run().await,
+            TieredCommand::Orphans(command) => command.run().await,
+        }
     }
 }
 
 impl List {
-    fn run(self) -> Result<()> {
+    async fn run(self) -> Result<()> {
         let store = self.source.open(PATIENCE)?;
-        let folders = selected(&store, self.cluster.as_deref(), &self.selection)?;
-        let rows = self.threads.map(
-            &folders,
-            || (),
-            |(), folder| {
-                let mut segments = Segments::list(&store, folder)?;
-                // The last upload may have no index yet.
-                segments.current.iter_mut().rev().take(2).try_for_each(|segment| segment.read_index(&store))?;
-                let rows = segments.current.iter().flat_map(|segment| &segment.index).flat_map(|index| &index.rows);
-                let newest =
-                    rows.filter_map(|(_, ms)| UNIX_EPOCH.checked_add(Duration::from_millis((*ms).try_into().ok()?))).max();
-                Ok((!segments.is_empty()).then(|| {
-                    vec![
-                        folder.cluster.as_str().into(),
-                        folder.topic.as_str().into(),
-                        i64::try_from(folder.generation).ok().into(),
-                        folder.partition.into(),
-                        segments.offsets().next().into(),
-                        segments.offsets().next_back().into(),
-                        i64::try_from(segments.bytes()).ok().into(),
-                        newest.map(|time| datetime::format(time, "yyyy-MM-ddTHH:mm:ssZ")).into(),
-                    ]
-                }))
-            },
-        )?;
+        let folders = selected(&store, self.cluster.as_deref(), &self.selection).await?;
+        let rows = self
+            .threads
+            .map(
+                &folders,
+                || (),
+                async |(), folder| {
+                    let mut segments = Segments::list(&store, folder).await?;
+                    // The last upload may have no index yet.
+                    for segment in segments.current.iter_mut().rev().take(2) {
+                        segment.read_index(&store).await?;
+                    }
+                    let rows = segments.current.iter().flat_map(|segment| &segment.index).flat_map(|index| &index.rows);
+                    let newest =
+                        rows.filter_map(|(_, ms)| UNIX_EPOCH.checked_add(Duration::from_millis((*ms).try_into().ok()?))).max();
+                    Ok((!segments.is_empty()).then(|| {
+                        vec![
+                            folder.cluster.as_str().into(),
+                            folder.topic.as_str().into(),
+                            i64::try_from(folder.generation).ok().into(),
+                            folder.partition.into(),
+                            segments.offsets().next().into(),
+                            segments.offsets().next_back().into(),
+                            i64::try_from(segments.bytes()).ok().into(),
+                            newest.map(|time| datetime::format(time, "yyyy-MM-ddTHH:mm:ssZ")).into(),
+                        ]
+                    }))
+                },
+            )
+            .await?;
         let columns = &["cluster", "topic", "generation", "partition", "first offset", "last offset", "bytes", "last timestamp"];
         let (mut section, mut report) = (Section::new("partitions", columns), Report::default());
         rows.into_iter().flatten().for_each(|row| section.row(row));
         report.add(section);
-        Ok(self.print.report(&report)?)
+        host::report(&self.print, &report)
     }
 }

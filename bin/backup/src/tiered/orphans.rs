@@ -9,10 +9,11 @@ use super::segments::{Segment, Segments};
 use super::walk::{Step, Walk};
 use crate::cluster::Cluster;
 use crate::error::Result;
+use crate::host::{self, Store};
 use crate::topics::{Selection, Topic};
 use ottla_client::TopicPartition;
 use ottla_core::protocol::Uuid;
-use ottla_store::{Store, StoreError};
+use ottla_store::StoreError;
 use ottla_tools::cli::output::{Report, Section};
 use ottla_tools::cli::{Print, Reach};
 use std::collections::BTreeMap;
@@ -83,26 +84,29 @@ impl State {
 }
 
 impl Orphans {
-    pub(super) fn run(self) -> Result<()> {
+    pub(super) async fn run(self) -> Result<()> {
         let (store, mut cluster) = (self.source.open(self.reach.patience())?, Cluster::new(self.reach.client()));
         // Another user may not see all topics.
-        cluster.require_super_user()?;
-        let folders = selected(&store, self.lost_cluster.as_deref(), &self.selection)?;
+        cluster.require_super_user().await?;
+        let folders = selected(&store, self.lost_cluster.as_deref(), &self.selection).await?;
         if let Some(name) = self.abandon.iter().find(|name| !folders.iter().any(|folder| folder.topic == **name)) {
             return Err(format!("--abandon names {name}, which is none of the chosen topics of the lost cluster").into());
         }
         // The topics come after the folders, so that none is too new to be known.
-        let mut witness = Witness::new(&store, cluster)?;
+        let mut witness = Witness::new(&store, cluster).await?;
         let columns = &["cluster", "topic", "generation", "objects", "bytes", "state", "deleted"];
         let (mut section, mut report, mut kept) = (Section::new("topics", columns), Report::default(), 0);
         for folders in folders.chunk_by(|a, b| (&a.cluster, &a.topic, a.generation) == (&b.cluster, &b.topic, b.generation)) {
-            let logs = folders.iter().map(|folder| Ok((folder, Segments::read(&store, folder)?))).collect::<Result<Vec<_>>>()?;
+            let mut logs = Vec::new();
+            for folder in folders {
+                logs.push((folder, Segments::read(&store, folder).await?));
+            }
             let names: Vec<String> = logs.iter().flat_map(|(_, segments)| segments.all().flat_map(Segment::names)).collect();
             if names.is_empty() {
                 continue;
             }
             let (first, bytes) = (&folders[0], logs.iter().map(|(_, segments)| segments.bytes()).fold(0, u64::saturating_add));
-            let state = match witness.judge(first, &logs)? {
+            let state = match witness.judge(first, &logs).await? {
                 State::Differs | State::Unknown if self.abandon.contains(&first.topic) => State::Abandoned,
                 state @ (State::Recovered | State::Abandoned | State::InUse | State::Differs | State::Unknown) => state,
             };
@@ -110,8 +114,8 @@ impl Orphans {
             if deletes {
                 // With the indexes last, a second run judges the remaining objects as this one has.
                 let (objects, indexes): (Vec<_>, Vec<_>) = names.iter().cloned().partition(|name| name.ends_with(".log"));
-                store.delete(&objects)?;
-                store.delete(&indexes)?;
+                store.delete(&objects).await?;
+                store.delete(&indexes).await?;
             }
             kept += usize::from(!deletes);
             section.row(vec![
@@ -125,7 +129,7 @@ impl Orphans {
             ]);
         }
         report.add(section);
-        self.print.report(&report)?;
+        host::report(&self.print, &report)?;
         if self.delete && kept > 0 {
             let ways = "recover them first, or give them up with --abandon. Objects in use always stay";
             return Err(format!("the objects of {kept} topic(s) may be needed, and stay; {ways}").into());
@@ -135,29 +139,30 @@ impl Orphans {
 }
 
 impl<'a> Witness<'a> {
-    fn new(store: &'a Store, mut cluster: Cluster) -> Result<Witness<'a>> {
-        let listed = cluster.client.persist(|client| client.metadata(None))?.topics;
+    async fn new(store: &'a Store, mut cluster: Cluster) -> Result<Witness<'a>> {
+        let listed = cluster.client.persist_async(async |client| client.metadata_async(None).await).await?.topics;
         let ids: BTreeMap<String, Uuid> = listed.iter().map(|topic| (topic.topic_id.to_string(), topic.topic_id)).collect();
         let with_id = |topic: Topic| (ids.get(&topic.id).copied().unwrap_or_default(), topic);
-        let topics = cluster.topics(&Selection::default())?.into_values().map(with_id).map(|(id, topic)| (topic, id)).collect();
+        let topics =
+            cluster.topics(&Selection::default()).await?.into_values().map(with_id).map(|(id, topic)| (topic, id)).collect();
         Ok(Witness { store, cluster, topics })
     }
 
-    fn judge(&mut self, first: &Folder, logs: &Generation<'_>) -> Result<State> {
+    async fn judge(&mut self, first: &Folder, logs: &Generation<'_>) -> Result<State> {
         let is_read = |(topic, _): &(Topic, Uuid)| topic.import().is_some_and(|origin| origin.starts_with(&first.origin()));
         if self.topics.iter().any(is_read) {
             return Ok(State::InUse);
         }
         let namesakes = self.topics.iter().filter(|(topic, id)| first.may_be_of(&topic.name) && !first.is_older_than(*id));
         for topic in namesakes.map(|(topic, _)| topic.clone()).collect::<Vec<_>>() {
-            if first.partition.is_none() || !self.is_foreign(&topic, logs)? {
+            if first.partition.is_none() || !self.is_foreign(&topic, logs).await? {
                 return Ok(State::InUse);
             }
         }
         let copies = self.topics.iter().filter(|(topic, id)| first.is_older_than(*id) && topic.import().is_none());
         let mut state = State::Unknown;
         for copy in copies.map(|(topic, _)| topic.clone()).collect::<Vec<_>>() {
-            if self.is_copied(&copy, logs)? {
+            if self.is_copied(&copy, logs).await? {
                 return Ok(State::Recovered);
             }
             state = State::Differs;
@@ -166,33 +171,39 @@ impl<'a> Witness<'a> {
     }
 
     /// Whether each object has other records than the topic has at its offsets.
-    fn is_foreign(&mut self, topic: &Topic, logs: &Generation<'_>) -> Result<bool> {
+    async fn is_foreign(&mut self, topic: &Topic, logs: &Generation<'_>) -> Result<bool> {
         if topic.setting("remote.storage.enable") != Some("true") {
             return Ok(true);
         }
-        self.all_steps(topic, logs, |step, held| matches!(step, Step::Batches(..)) && held == Held::No)
+        self.all_steps(topic, logs, |step, held| matches!(step, Step::Batches(..)) && held == Held::No).await
     }
 
     /// Whether the topic has the records of each object. A damaged object may have records to salvage.
-    fn is_copied(&mut self, copy: &Topic, logs: &Generation<'_>) -> Result<bool> {
+    async fn is_copied(&mut self, copy: &Topic, logs: &Generation<'_>) -> Result<bool> {
         self.all_steps(copy, logs, |step, held| match step {
             Step::Batches(..) => held == Held::Yes,
             Step::Fault(_, fault) => matches!(fault, StoreError::Missing(_)),
             Step::Gap(_) => true,
             Step::LeftOut(..) => false,
         })
+        .await
     }
 
     /// `is_good` gets each step, and whether the topic has its batches.
-    fn all_steps(&mut self, topic: &Topic, logs: &Generation<'_>, is_good: impl Fn(&Step, Held) -> bool) -> Result<bool> {
+    async fn all_steps(&mut self, topic: &Topic, logs: &Generation<'_>, is_good: impl Fn(&Step, Held) -> bool) -> Result<bool> {
         for (folder, segments) in logs {
             let at = TopicPartition::new(&topic.name.as_str().into(), folder.partition.unwrap_or(i32::MAX));
-            let extent = if at.partition < topic.partitions { self.cluster.retry(|cluster| cluster.extent(&at))? } else { 0..0 };
-            for step in Walk::new(segments, Some(self.store)) {
-                let (step, mut held) = (step?, Held::No);
+            let extent = if at.partition < topic.partitions {
+                self.cluster.retry(async |cluster| cluster.extent(&at).await).await?
+            } else {
+                0..0
+            };
+            let mut walk = Walk::new(segments, Some(self.store));
+            while let Some(step) = walk.next().await? {
+                let mut held = Held::No;
                 if let Step::Batches(batches, _) = &step {
                     let deleted = batches.partition_point(|batch| batch.header.offset_end().0 <= extent.start);
-                    if self.cluster.has_batches(&at, &extent, &batches[deleted..])? {
+                    if self.cluster.has_batches(&at, &extent, &batches[deleted..]).await? {
                         held = if deleted == 0 { Held::Yes } else { Held::Perhaps };
                     }
                 }

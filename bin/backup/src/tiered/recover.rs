@@ -8,12 +8,12 @@ use super::segments::Segments;
 use super::walk::{Step, Walk, offsets_text};
 use crate::cluster::Cluster;
 use crate::error::{Result, some_of};
+use crate::host::{self, Store, say};
 use crate::parallel::Threads;
 use crate::progress::{Progress, size, warn};
 use crate::target::{Replication, portable};
 use crate::topics::{Selection, Settings, Topic};
 use ottla_client::TopicPartition;
-use ottla_store::Store;
 use ottla_tools::cli::output::{Report, Section};
 use ottla_tools::cli::{Print, Reach, key_and_value};
 use std::collections::{BTreeMap, BTreeSet};
@@ -68,44 +68,47 @@ pub struct Recover {
 }
 
 impl Recover {
-    pub(super) fn run(self) -> Result<()> {
+    pub(super) async fn run(self) -> Result<()> {
         let (store, cluster) = (self.source.open(self.reach.patience())?, &mut Cluster::target(&self.reach));
-        cluster.require_super_user()?;
+        cluster.require_super_user().await?;
         let name = self.new_name.as_ref().unwrap_or(&self.topic);
-        let present = cluster.topics(&Selection::default())?.remove(name);
-        let chosen = self.choose(&store, present.as_ref())?;
+        let present = cluster.topics(&Selection::default()).await?.remove(name);
+        let chosen = self.choose(&store, present.as_ref()).await?;
         let topic = self.topic_of(name, &chosen)?;
-        let read = self.threads.map(&chosen, || (), |(), folder| Segments::read(&store, folder))?;
+        let read = self.threads.map(&chosen, || (), async |(), folder| Segments::read(&store, folder).await).await?;
         let logs: BTreeMap<i32, Segments> = chosen.iter().filter_map(|folder| folder.partition).zip(read).collect();
-        self.check_listing(name, &logs)?;
-        let is_open = self.prepare(cluster, &topic, &chosen, present)?;
+        self.check_listing(name, &logs).await?;
+        let is_open = self.prepare(cluster, &topic, &chosen, present).await?;
         let (empty, progress) = (Segments::default(), Progress::new("recovered"));
         let bytes = logs.values().map(Segments::bytes).fold(0, u64::saturating_add);
         progress.expect(bytes);
-        eprintln!("Recovering {} of cluster {}.", size(bytes), chosen[0].cluster);
+        say!("Recovering {} of cluster {}.", size(bytes), chosen[0].cluster);
         let import = |at: TopicPartition| {
             let segments = logs.get(&at.partition).unwrap_or(&empty);
             Import { store: &store, segments, at, skips_damage: self.skip_damage, is_open }
         };
         let imports: Vec<Import<'_>> = topic.partitions().map(import).collect();
         let closed = if is_open { "" } else { ". The topic refuses producers until a recovery finishes" };
-        let done = self.threads.map(&imports, || Cluster::target(&self.reach), |cluster, it| it.run(cluster, &progress));
+        let done = self
+            .threads
+            .map(&imports, || Cluster::target(&self.reach), async |cluster, it| it.run(cluster, &progress).await)
+            .await;
         let done = done.map_err(|error| format!("{error}{closed}"))?;
         let gaps: usize = imports.iter().zip(&done).map(|(import, done)| print_gaps(&import.at, &done.gaps)).sum();
         if gaps > 0 && !self.skip_damage {
             return Err(format!("the records have gaps; {WAYS_AROUND_GAPS}{closed}").into());
         }
         if !is_open {
-            cluster.open(&[name])?;
+            cluster.open(&[name]).await?;
         }
         self.report(&imports, &done)?;
         if gaps == 0 { Ok(()) } else { Err(format!("the topic is open, but has {gaps} gap(s)").into()) }
     }
 
     /// The folders of one topic, ascending by generation. Fails if the user has to choose.
-    fn choose(&self, store: &Store, present: Option<&Topic>) -> Result<Vec<Folder>> {
+    async fn choose(&self, store: &Store, present: Option<&Topic>) -> Result<Vec<Folder>> {
         let (place, topic) = (store.place(), &self.topic);
-        let mut found = folders(store, self.cluster.as_deref())?;
+        let mut found = folders(store, self.cluster.as_deref()).await?;
         found.retain(|folder| folder.may_be_of(topic));
         // During a recovery, the new cluster uploads the topic too.
         let is_begun =
@@ -114,7 +117,8 @@ impl Recover {
         if let Some(earlier) = found.iter().find(|folder| is_begun(folder) || is_copied(folder)).cloned() {
             found.retain(|folder| folder.cluster == earlier.cluster);
         }
-        let has_objects = self.threads.map(&found, || (), |(), folder| Ok(!Segments::list(store, folder)?.is_empty()))?;
+        let has_objects =
+            self.threads.map(&found, || (), async |(), folder| Ok(!Segments::list(store, folder).await?.is_empty())).await?;
         let mut found: Vec<Folder> = found.into_iter().zip(has_objects).filter_map(|(it, has)| has.then_some(it)).collect();
         let clusters: BTreeSet<&String> = found.iter().map(|folder| &folder.cluster).collect();
         if clusters.len() != 1 {
@@ -164,12 +168,13 @@ impl Recover {
     }
 
     /// Fails if the names of the objects show gaps, unless the user accepts them.
-    fn check_listing(&self, name: &str, logs: &BTreeMap<i32, Segments>) -> Result<()> {
+    async fn check_listing(&self, name: &str, logs: &BTreeMap<i32, Segments>) -> Result<()> {
         let mut count = 0;
         for (partition, segments) in logs.iter().filter(|_| !self.skip_damage) {
             let (at, mut gaps) = (TopicPartition::new(&name.into(), *partition), Vec::new());
-            for step in Walk::new(segments, None) {
-                match step? {
+            let mut walk = Walk::new(segments, None);
+            while let Some(step) = walk.next().await? {
+                match step {
                     Step::Gap(gap) => add_gap(&mut gaps, gap),
                     Step::Fault(_, fault) => warn(format!("{at}: {fault}")),
                     Step::Batches(..) | Step::LeftOut(..) => {}
@@ -181,17 +186,17 @@ impl Recover {
     }
 
     /// Creates the topic, unless an earlier run has. Returns whether that run has opened it.
-    fn prepare(&self, cluster: &mut Cluster, topic: &Topic, chosen: &[Folder], present: Option<Topic>) -> Result<bool> {
+    async fn prepare(&self, cluster: &mut Cluster, topic: &Topic, chosen: &[Folder], present: Option<Topic>) -> Result<bool> {
         let generations = Vec::from_iter(BTreeSet::from_iter(chosen.iter().map(|folder| folder.generation.to_string())));
         let origin = format!("{}{} id={}", chosen[0].origin(), generations.join(","), topic.id);
-        cluster.require_level(&[], || Ok(Vec::new()), false)?;
+        cluster.require_level(&[], async || Ok(Vec::new()), false).await?;
         let copy = match present {
             None => {
-                let replicas = REPLICAS.min(cluster.retry(Cluster::brokers)?.len());
-                let (queries, replication) = (cluster.queries()?, Replication::of(self.replication_factor));
+                let replicas = REPLICAS.min(cluster.retry(Cluster::brokers).await?.len());
+                let (queries, replication) = (cluster.queries().await?, Replication::of(self.replication_factor));
                 queries.check(&topic.name, Some(&topic.id))?;
-                let copy = cluster.create_copy(&Topic { replicas, ..topic.clone() }, &origin, replication)?;
-                queries.check_new(cluster, &copy).map(|()| copy)?
+                let copy = cluster.create_copy(&Topic { replicas, ..topic.clone() }, &origin, replication).await?;
+                queries.check_new(cluster, &copy).await.map(|()| copy)?
             }
             Some(own) if own.import() == Some(&origin) && own.partitions > topic.partitions => {
                 return Err(format!("an earlier run has created {0} partitions; add --partitions {0}", own.partitions).into());
@@ -212,7 +217,7 @@ impl Recover {
                 );
             }
         };
-        cluster.align(topic, &copy).map(|()| false)
+        cluster.align(topic, &copy).await.map(|()| false)
     }
 
     fn report(&self, imports: &[Import<'_>], done: &[Imported]) -> Result<()> {
@@ -231,7 +236,7 @@ impl Recover {
             ]);
         }
         report.add(section);
-        self.print.report(&report)?;
+        host::report(&self.print, &report)?;
         let empty = some_of(imports.iter().filter(|import| import.segments.is_empty()).map(|import| import.at.partition));
         if !empty.is_empty() {
             warn(format!("these partitions have no objects, and begin again at offset 0: {empty}"));
@@ -240,12 +245,12 @@ impl Recover {
             let way = "if the topic had more, add them with `ottla topic create-partitions` before producers start";
             warn(format!("the objects show {} partition(s); {way}", imports.len()));
         }
-        eprintln!("{UNKNOWN}");
+        say!("{UNKNOWN}");
         Ok(())
     }
 }
 
 fn print_gaps(at: &TopicPartition, gaps: &[Range<i64>]) -> usize {
-    gaps.iter().for_each(|gap| eprintln!("error: {at} lacks the {}", offsets_text(gap)));
+    gaps.iter().for_each(|gap| say!("error: {at} lacks the {}", offsets_text(gap)));
     gaps.len()
 }

@@ -5,10 +5,11 @@
 
 use super::folders::Folder;
 use crate::error::Result;
+use crate::host::Store;
 use bytes::{Buf, Bytes};
 use ottla_core::log::SegmentId;
 use ottla_core::remote::segment_of_folder;
-use ottla_store::{SegmentObject, Store, StoreError};
+use ottla_store::{SegmentObject, StoreError};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -98,12 +99,12 @@ impl Segment {
     }
 
     /// Fails only if the store does.
-    pub(super) fn read_index(&mut self, store: &Store) -> Result<()> {
+    pub(super) async fn read_index(&mut self, store: &Store) -> Result<()> {
         if !self.has_index {
             return Ok(());
         }
         let check = |bytes| Index::decode(bytes).filter(|index| self.objects.iter().all(|object| index.names(object)));
-        self.index = match store.get(&self.index_name(), OBJECT_BYTES_MAX) {
+        self.index = match store.get(&self.index_name(), OBJECT_BYTES_MAX).await {
             Err(error @ StoreError::Failed(_)) => return Err(error.into()),
             bytes => bytes.and_then(|bytes| check(bytes).ok_or_else(|| StoreError::Damaged(self.index_name()))),
         };
@@ -113,9 +114,9 @@ impl Segment {
 
 impl Segments {
     /// Lists the objects, but reads none.
-    pub(super) fn list(store: &Store, folder: &Folder) -> Result<Segments> {
+    pub(super) async fn list(store: &Store, folder: &Folder) -> Result<Segments> {
         let (mut all, prefix) = (BTreeMap::new(), format!("{}/", folder.path));
-        for listed in store.list(&folder.path)? {
+        for listed in store.list(&folder.path).await? {
             let Some((name, file)) = listed.name.strip_prefix(&prefix).and_then(|rest| rest.split_once('/')) else { continue };
             let object =
                 SegmentObject::parse(&listed).filter(|it| !file.contains('/') && (0..it.end_offset).contains(&it.base_offset));
@@ -132,9 +133,11 @@ impl Segments {
     }
 
     /// Lists the objects, and reads the indexes.
-    pub(super) fn read(store: &Store, folder: &Folder) -> Result<Segments> {
-        let mut segments = Segments::list(store, folder)?;
-        segments.current.iter_mut().try_for_each(|segment| segment.read_index(store))?;
+    pub(super) async fn read(store: &Store, folder: &Folder) -> Result<Segments> {
+        let mut segments = Segments::list(store, folder).await?;
+        for segment in &mut segments.current {
+            segment.read_index(store).await?;
+        }
         Ok(segments)
     }
 

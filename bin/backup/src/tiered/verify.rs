@@ -5,10 +5,11 @@ use super::segments::Segments;
 use super::walk::{Step, Walk, offsets_text};
 use crate::backup::repository::PATIENCE;
 use crate::error::Result;
+use crate::host::{self, Store, say};
 use crate::parallel::Threads;
 use crate::progress::{Progress, size, warn};
 use crate::topics::Selection;
-use ottla_store::{Store, StoreError};
+use ottla_store::StoreError;
 use ottla_tools::cli::Print;
 use ottla_tools::cli::output::{Report, Section};
 use std::ops::Range;
@@ -37,13 +38,15 @@ struct Finding {
 }
 
 impl Verify {
-    pub(super) fn run(self) -> Result<()> {
+    pub(super) async fn run(self) -> Result<()> {
         let (store, progress) = (self.source.open(PATIENCE)?, Progress::new("verified"));
-        let folders = selected(&store, self.cluster.as_deref(), &self.selection)?;
-        let sizes = self.threads.map(&folders, || (), |(), folder| Ok(Segments::list(&store, folder)?.bytes()))?;
+        let folders = selected(&store, self.cluster.as_deref(), &self.selection).await?;
+        let sizes =
+            self.threads.map(&folders, || (), async |(), folder| Ok(Segments::list(&store, folder).await?.bytes())).await?;
         let bytes = sizes.into_iter().fold(0, u64::saturating_add);
         progress.expect(bytes);
-        let found = self.threads.map(&folders, || (), |(), folder| lasting_findings(&store, folder, &progress))?;
+        let found =
+            self.threads.map(&folders, || (), async |(), folder| lasting_findings(&store, folder, &progress).await).await?;
         let columns = &["cluster", "topic", "partition", "state", "first offset", "last offset", "object"];
         let (mut section, mut report) = (Section::new("missing or damaged objects", columns), Report::default());
         for (folder, findings) in folders.iter().zip(&found) {
@@ -63,15 +66,12 @@ impl Verify {
         match found.iter().map(Vec::len).sum::<usize>() {
             0 if bytes == 0 => Err(format!("{} has no tiered objects to verify", store.place()).into()),
             0 => {
-                self.print.report(&report)?;
-                eprintln!(
-                    "Read {}. Only `ottla damage scrub` notices if a partition lacks its first or last segments.",
-                    size(bytes)
-                );
+                host::report(&self.print, &report)?;
+                say!("Read {}. Only `ottla damage scrub` notices if a partition lacks its first or last segments.", size(bytes));
                 Ok(())
             }
             count => {
-                self.print.report(&report)?;
+                host::report(&self.print, &report)?;
                 Err(format!("{} is damaged in {count} place(s)", store.place()).into())
             }
         }
@@ -79,23 +79,24 @@ impl Verify {
 }
 
 /// A running cluster uploads and deletes meanwhile. So if the folder has changed, a finding counts only if a second pass has it too.
-fn lasting_findings(store: &Store, folder: &Folder, progress: &Progress) -> Result<Vec<Finding>> {
-    let segments = Segments::read(store, folder)?;
-    let mut found = findings(store, folder, &segments, progress)?;
+async fn lasting_findings(store: &Store, folder: &Folder, progress: &Progress) -> Result<Vec<Finding>> {
+    let segments = Segments::read(store, folder).await?;
+    let mut found = findings(store, folder, &segments, progress).await?;
     if !found.is_empty() {
-        let now = Segments::read(store, folder)?;
+        let now = Segments::read(store, folder).await?;
         if now != segments {
-            let again = findings(store, folder, &now, progress)?;
+            let again = findings(store, folder, &now, progress).await?;
             found.retain(|finding| again.contains(finding));
         }
     }
     Ok(found)
 }
 
-fn findings(store: &Store, folder: &Folder, segments: &Segments, progress: &Progress) -> Result<Vec<Finding>> {
+async fn findings(store: &Store, folder: &Folder, segments: &Segments, progress: &Progress) -> Result<Vec<Finding>> {
     let (mut found, mut named_end) = (Vec::new(), 0);
-    for step in Walk::new(segments, Some(store)) {
-        match step? {
+    let mut walk = Walk::new(segments, Some(store));
+    while let Some(step) = walk.next().await? {
+        match step {
             Step::Batches(batches, _) => {
                 let bytes = batches.iter().map(|batch| batch.bytes.len() as u64).sum();
                 progress.advance(bytes, bytes);

@@ -6,8 +6,9 @@
 use super::segments::{OBJECT_BYTES_MAX, Segment, Segments};
 use crate::error::Result;
 use crate::fetch::{Batch, take_batches};
+use crate::host::Store;
 use ottla_core::ids::{LeaderEpoch, Term};
-use ottla_store::{SegmentObject, Store, StoreError};
+use ottla_store::{SegmentObject, StoreError};
 use std::cmp::Reverse;
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -94,14 +95,14 @@ impl<'a> Walk<'a> {
         }
     }
 
-    fn load(&self, piece: &Piece<'_>) -> std::result::Result<Vec<Batch>, StoreError> {
+    async fn load(&self, piece: &Piece<'_>) -> std::result::Result<Vec<Batch>, StoreError> {
         let name = || piece.object.name(&piece.segment.path);
         let object = piece.segment.listed(&piece.object).ok_or_else(|| StoreError::Missing(name()))?;
         if object.length > OBJECT_BYTES_MAX {
             return Err(StoreError::Damaged(name()));
         }
         let Some(store) = self.store else { return Ok(Vec::new()) };
-        let mut bytes = store.get_segment(&piece.segment.path, &object)?;
+        let mut bytes = store.get_segment(&piece.segment.path, &object).await?;
         let is_whole = |batches: &Vec<Batch>| {
             batches.first().is_some_and(|first| first.header.base_offset.0 == object.base_offset)
                 && batches.last().is_some_and(|last| last.header.offset_end().0 == object.end_offset)
@@ -131,14 +132,14 @@ impl<'a> Walk<'a> {
     }
 
     /// Adds the steps up to the next object or gap. Adds none at the end.
-    fn advance(&mut self) -> Result<()> {
+    async fn advance(&mut self) -> Result<()> {
         let next = self.next;
         self.begun.extend(std::iter::from_fn(|| self.later.pop_if(|piece| piece.from <= next)));
         self.begun.retain(|piece| piece.object.end_offset > next);
         self.begun.sort_by_key(|it| (it.segment.id.term, it.segment.index.is_ok(), it.segment.listed(&it.object).is_some()));
         while let Some(piece) = self.begun.pop() {
             let (offsets, term) = (piece.from..piece.object.end_offset, piece.segment.id.term);
-            let mut batches = match self.load(&piece) {
+            let mut batches = match self.load(&piece).await {
                 Err(error @ StoreError::Failed(_)) => return Err(error.into()),
                 Err(fault) => {
                     self.sure_end = self.sure_end.max(offsets.end);
@@ -172,17 +173,11 @@ impl<'a> Walk<'a> {
         }
         Ok(())
     }
-}
 
-impl Iterator for Walk<'_> {
-    type Item = Result<Step>;
-
-    fn next(&mut self) -> Option<Result<Step>> {
-        if self.ready.is_empty()
-            && let Err(error) = self.advance()
-        {
-            return Some(Err(error));
+    pub(super) async fn next(&mut self) -> Result<Option<Step>> {
+        if self.ready.is_empty() {
+            self.advance().await?;
         }
-        self.ready.pop_front().map(Ok)
+        Ok(self.ready.pop_front())
     }
 }
