@@ -35,6 +35,7 @@ mod earlier_cluster;
 mod examples;
 mod full_disks;
 mod golden_folders;
+mod golden_store;
 mod groups;
 mod http_login;
 mod internal_names;
