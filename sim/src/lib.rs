@@ -50,7 +50,8 @@ mod run;
 pub mod shape;
 mod share_consumer;
 pub mod shrink;
-mod store;
+#[doc(hidden)]
+pub mod store;
 pub mod story;
 mod tally;
 mod timeline;

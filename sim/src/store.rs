@@ -15,30 +15,43 @@ const LATE_US_MAX: u64 = 3 * SECOND;
 
 /// The objects, and the rates of faults.
 #[derive(Debug, Default)]
-pub(crate) struct SimStore {
-    objects: SortedMap<String, Bytes>,
+pub struct SimStore {
+    /// By their names.
+    pub objects: SortedMap<String, Bytes>,
     seed: u64,
     operations: u64,
-    delay_us_max: u64,
-    late_ppm: u64,
-    failure_ppm: u64,
-    away_ppm: u64,
-    damage_ppm: u64,
+    /// The longest delay of an operation that is not late.
+    pub delay_us_max: u64,
+    /// Operations out of a million that take seconds.
+    pub late_ppm: u64,
+    /// Operations out of a million that fail.
+    pub failure_ppm: u64,
+    /// Seconds out of a million in which all operations fail.
+    pub away_ppm: u64,
+    /// Objects out of a million that are damaged.
+    pub damage_ppm: u64,
 }
 
 /// The future of one operation. Times are microseconds from now.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Fate {
+pub struct Fate {
     /// `None` if the operation has no effect.
-    pub(crate) effect_us: Option<u64>,
+    pub effect_us: Option<u64>,
     /// The delay of the answer: after the effect, or from now for a failure.
-    pub(crate) answer_us: u64,
-    pub(crate) fails: bool,
+    pub answer_us: u64,
+    /// Whether the answer is an error.
+    pub fails: bool,
     /// Chooses the damage of a read.
-    pub(crate) damage: Option<u64>,
+    pub damage: Option<u64>,
 }
 
 impl SimStore {
+    /// An empty store without faults.
+    #[must_use]
+    pub fn new(seed: u64) -> SimStore {
+        SimStore { seed, ..SimStore::default() }
+    }
+
     pub(crate) fn of(plan: &Plan) -> SimStore {
         SimStore {
             seed: plan.seed,
@@ -52,7 +65,7 @@ impl SimStore {
     }
 
     /// Ends all faults. The operator has put the damaged objects back.
-    pub(crate) fn calm(&mut self) {
+    pub fn calm(&mut self) {
         (self.late_ppm, self.failure_ppm, self.away_ppm, self.damage_ppm) = (0, 0, 0, 0);
         self.delay_us_max = self.delay_us_max.min(2_000);
     }
@@ -62,6 +75,11 @@ impl SimStore {
     }
 
     pub(crate) fn draw_fate(&mut self, now: u64, operation: &StoreOp) -> Fate {
+        self.draw_fate_of(now, &operation.name, matches!(operation.action, StoreAction::Get(_)))
+    }
+
+    /// The fate of the next operation, which names this object.
+    pub fn draw_fate_of(&mut self, now: u64, name: &str, is_read: bool) -> Fate {
         self.operations += 1;
         let mut dice = draw(self.seed, Stream::Store, &[0, self.operations]);
         let [effect_us, answer_us] = [(); 2].map(|()| {
@@ -71,8 +89,8 @@ impl SimStore {
         let is_away = draw(self.seed, Stream::Store, &[1, now / SECOND]).ppm(self.away_ppm);
         let fails = is_away || dice.ppm(self.failure_ppm);
         // The damage belongs to the object, so every read meets it.
-        let mut object = draw(self.seed, Stream::Store, &[2, crate::batch::crc32c(operation.name.as_bytes()).into()]);
-        let damage = (matches!(operation.action, StoreAction::Get(_)) && object.ppm(self.damage_ppm)).then(|| object.next());
+        let mut object = draw(self.seed, Stream::Store, &[2, crate::batch::crc32c(name.as_bytes()).into()]);
+        let damage = (is_read && object.ppm(self.damage_ppm)).then(|| object.next());
         Fate { effect_us: (!is_away && (!fails || dice.chance(1, 2))).then_some(effect_us), answer_us, fails, damage }
     }
 
@@ -93,12 +111,15 @@ impl SimStore {
     }
 
     /// The names directly in a folder.
-    pub(crate) fn children(&self, folder: &str) -> SortedSet<&str> {
+    #[must_use]
+    pub fn children(&self, folder: &str) -> SortedSet<&str> {
         let prefix = format!("{folder}/");
         self.objects.range(prefix.clone()..).map_while(|(name, _)| name.strip_prefix(&prefix)?.split('/').next()).collect()
     }
 
-    fn damaged(&self, bytes: &Bytes, pick: u64) -> Option<Bytes> {
+    /// The result of a read that meets damage. `None` if the object is missing.
+    #[must_use]
+    pub fn damaged(&self, bytes: &Bytes, pick: u64) -> Option<Bytes> {
         let mut dice = draw(pick, Stream::Store, &[3]);
         match dice.below(6) {
             0 => None,
@@ -114,6 +135,7 @@ impl SimStore {
 }
 
 /// Whether `name` is the folder, or lies in it.
-pub(crate) fn is_within(name: &str, folder: &str) -> bool {
+#[must_use]
+pub fn is_within(name: &str, folder: &str) -> bool {
     name.strip_prefix(folder).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }

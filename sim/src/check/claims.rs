@@ -282,7 +282,7 @@ impl Watch {
             let index = Index(u64::try_from(truth.committed.len()).expect("small") + 2);
             let Some((entry, _)) = log.entry(index) else { break };
             truth.committed.push((entry, term));
-            if let Some(produced) = entry.produced {
+            if let Some(produced) = entry.produced.filter(|_| !self.has_imports) {
                 if !self.of_groups.contains(&log_id) {
                     truth.sequences.committed(log_id, index, produced)?;
                 }

@@ -110,6 +110,8 @@ pub(crate) struct Watch {
     /// Logs with the records of groups. The offsets of a transaction have its producer, but no sequence of their own.
     /// The imported log is here too, because its sequences have gaps.
     pub(super) of_groups: SortedSet<LogId>,
+    /// Whether any log may be an import of a compacted one.
+    pub(crate) has_imports: bool,
     pub(super) compacted: SortedSet<LogId>,
     /// Logs in which a story destroys every copy of a record. Only that story judges them.
     pub(super) written_off: SortedSet<LogId>,
@@ -138,6 +140,7 @@ impl Watch {
             truth: SortedMap::new(),
             removed: SortedSet::new(),
             of_groups: SortedSet::new(),
+            has_imports: false,
             compacted: SortedSet::new(),
             written_off: SortedSet::new(),
             acknowledged: Acknowledged::default(),

@@ -15,4 +15,36 @@ impl World {
         }
         frames
     }
+
+    /// Drops the result of a request, whose client has closed its connection.
+    #[doc(hidden)]
+    pub fn forget(&mut self, ticket: Ticket) {
+        self.waiting.remove(&ticket.0);
+    }
+
+    /// Lets any topic take imports. Their sequence numbers may have gaps, and their markers may follow each other.
+    #[doc(hidden)]
+    pub fn allow_imports(&mut self) {
+        self.cluster.watch.has_imports = true;
+    }
+
+    /// Moves all wall clocks, so that a new cluster has the time of an older one.
+    #[doc(hidden)]
+    pub fn step_wall_clocks(&mut self, ms: i64) {
+        (0..self.cluster.shape.brokers).for_each(|node| self.cluster.step_wall(node, ms));
+    }
+
+    /// The time of the wall clock that is furthest behind, in milliseconds since 1970.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn wall_ms(&self) -> i64 {
+        self.cluster.earliest_wall_ms()
+    }
+
+    /// The hash of all events so far.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn trace_hash(&self) -> u64 {
+        self.cluster.trace.hash()
+    }
 }
