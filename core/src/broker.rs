@@ -37,6 +37,7 @@ mod events;
 mod farewell;
 pub(crate) mod first_leaders;
 mod folders;
+mod full_leaders;
 mod group_lag;
 mod growth;
 mod healing;
@@ -165,6 +166,7 @@ pub struct Broker {
     leader_rebalance_at: Instant,
     /// When to run the next upkeep.
     upkeep_at: Instant,
+    full_leaders: full_leaders::FullLeaders,
     /// When to look whether internal topics need further replicas.
     growth_at: Instant,
     /// The last command of the controller when the upkeep last looked at the voters of all replicas.

@@ -166,7 +166,8 @@ fn look(view: &View<'_>, topic: &str, number: i32, kind: i8) -> SlotState {
         return done(ErrorCode::ElectionNotNeeded, not_needed);
     }
     let is_in_sync = leadership.is_some_and(|known| known.in_sync.contains(&preferred));
-    if leader.is_none() || !is_live(preferred) || !is_in_sync {
+    let is_full = view.cluster.profile(preferred).is_some_and(|profile| profile.is_full);
+    if leader.is_none() || !is_live(preferred) || !is_in_sync || is_full {
         return done(ErrorCode::PreferredLeaderNotAvailable, "The preferred leader was not available.");
     }
     Waiting { log_id: partition.log_id, preferred }

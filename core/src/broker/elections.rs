@@ -88,13 +88,14 @@ impl Broker {
         }
     }
 
-    /// Hands a log led here to its preferred leader, if that one is reachable and in sync.
+    /// Hands a log led here to its preferred leader, if that one is reachable, in sync, and not full.
     fn hand_to_preferred(&mut self, now: Now, log_id: LogId) {
         let Some(preferred) = self.preferred_of(log_id).filter(|preferred| *preferred != self.config.broker) else { return };
         let Some(raft) = self.local.replicas.group(log_id) else { return };
         let may_take_over =
             self.stays(now, preferred) && raft.in_sync(now, self.settings.replica_lag_time_max_ms).contains(&preferred);
-        if raft.is_serving() && may_take_over && !self.is_stopping() {
+        let is_full = raft.is_full(preferred) || self.has_only_full_disks(preferred);
+        if raft.is_serving() && may_take_over && !is_full && !self.is_stopping() {
             self.local.replicas.transfer_leadership(log_id, preferred);
         }
     }

@@ -183,6 +183,7 @@ impl Recovery {
             repeat_at: now.monotonic,
             leader_rebalance_at: now.monotonic.plus_ms(BALANCE_FIRST_MS),
             upkeep_at: now.monotonic,
+            full_leaders: Default::default(),
             growth_at: now.monotonic,
             voters_checked: None,
             postponed: SortedSet::new(),

@@ -3,6 +3,7 @@
 //! Within the time for recovery, all of this must hold at one moment:
 //! - Every broker has the newest metadata.
 //! - Every partition has a leader. It has committed its whole log, if that would fit into half the reserve of each follower.
+//! - No leader is full while a voter has space for the whole log.
 //! - Every replica has deleted the records that its leader has deleted.
 //! - Every replica with space for the whole log has caught up.
 //!
@@ -44,6 +45,13 @@ fn harm_to(cluster: &Cluster, log_id: LogId) -> Option<String> {
         || replicas(cluster, log_id).filter(|(node, _)| *node != led_by && leader.members().get(broker_id(*node)).is_some());
     if ahead.commit < ahead.last_index && followers().all(|(node, _)| fits(node, 5)) {
         return Some(format!("broker {led_by} has committed log {log_id} only up to {} of {}", ahead.commit, ahead.last_index));
+    }
+    let (space, reserve) = cluster.disk(led_by).space_of(log_id);
+    let is_full = log_id != LogId::CONTROLLER && space.usable_bytes <= reserve;
+    if let Some((node, _)) =
+        followers().find(|(node, _)| is_full && fits(*node, 10) && leader.members().is_voter(broker_id(*node)))
+    {
+        return Some(format!("broker {led_by} is full and still leads log {log_id}, for which broker {node} has space"));
     }
     followers().find_map(|(node, raft)| {
         let own = raft.view();

@@ -1,7 +1,9 @@
 //! Tests that a full disk harms only writes to it. Broker 1 leads the topic, and its disk is large.
 
 use super::{Cluster, TOPIC};
-use ottla_core::protocol::messages::{delete_records, delete_topics, incremental_alter_configs as configs, produce};
+use ottla_core::protocol::messages::{
+    delete_records, delete_topics, elect_leaders, incremental_alter_configs as configs, produce,
+};
 use ottla_core::record::BatchBuilder;
 
 const RECORD: usize = 10_000;
@@ -173,4 +175,32 @@ fn a_leader_goes_on_without_full_followers_if_the_settings_allow_it() {
     assert_eq!(cluster.in_sync(), [1]);
     cluster.delete_records();
     cluster.expect_recovery();
+}
+
+#[test]
+fn a_full_leader_hands_over_to_the_follower_with_space_and_gets_its_partition_back_only_with_space() {
+    let mut cluster = Cluster::filled(&[]);
+    let leader = |cluster: &Cluster| cluster.0.leader(TOPIC, 0).map(|leader| (leader.broker, leader.epoch)).expect("a leader");
+    let elect = |cluster: &mut Cluster| {
+        let request = elect_leaders::Request { election_type: 0, topic_partitions: None, timeout_ms: 2_000 };
+        cluster.0.request(0, 0, 2, &request).expect("an answer");
+    };
+    let (_, epoch) = leader(&cluster);
+    (1..=3).for_each(|broker| cluster.0.shrink_disk(broker, 0, RESERVE));
+    cluster.0.advance(5_000);
+    let (stayed, later) = leader(&cluster);
+    assert!(later <= epoch + 1, "only the leader of a sleeping partition may think that a follower has space");
+    cluster.0.advance(5_000);
+    assert_eq!(leader(&cluster), (stayed, later), "all are full");
+
+    [2, 3].into_iter().for_each(|broker| cluster.0.shrink_disk(broker, 10 * ROOM, RESERVE));
+    assert!(cluster.write_after(3_000).is_some());
+    let relieved = leader(&cluster);
+    elect(&mut cluster);
+    assert!(relieved.0 != 1 && leader(&cluster) == relieved);
+
+    cluster.0.shrink_disk(1, 10 * ROOM, RESERVE);
+    cluster.0.advance(3_000);
+    elect(&mut cluster);
+    assert_eq!(leader(&cluster).0, 1);
 }

@@ -51,8 +51,12 @@ impl Room {
     }
 
     fn usable_bytes(&self, log_id: LogId) -> u64 {
+        self.usable_bytes_in(self.place(log_id))
+    }
+
+    fn usable_bytes_in(&self, place: usize) -> u64 {
         let since = self.appended_bytes.saturating_sub(self.report.appended_bytes) + self.arrived_bytes;
-        match self.report.folders.get(self.place(log_id)).copied().flatten() {
+        match self.report.folders.get(place).copied().flatten() {
             None => u64::MAX,
             Some(Space { is_waiting: true, .. }) => 0,
             Some(Space { usable_bytes, .. }) => usable_bytes.saturating_sub(since),
@@ -65,6 +69,12 @@ impl Room {
             return 0;
         }
         self.usable_bytes(log_id).saturating_sub(self.report.reserve_bytes)
+    }
+
+    /// Whether any log may be without free bytes.
+    pub(super) fn has_full_folder(&self) -> bool {
+        let is_full = |place: usize| self.usable_bytes_in(place) <= self.report.reserve_bytes;
+        self.is_full || !self.full_logs.is_empty() || (0..self.report.folders.len()).any(is_full)
     }
 
     /// Bytes above the lower half of the reserve.

@@ -150,9 +150,17 @@ impl RaftGroup {
     }
 
     /// Whether this replica leads, and a follower has said that it has no free space.
-    pub(super) fn is_full(&self, follower: BrokerId) -> bool {
+    #[doc(hidden)]
+    pub fn is_full(&self, follower: BrokerId) -> bool {
         let mut contacts = self.membership.contacts.iter();
         contacts.any(|contact| contact.headroom.is_full() && contact.broker == follower) && self.is_leader()
+    }
+
+    /// Leader only: the voters that have free space and all entries that this replica has committed.
+    pub(crate) fn roomy_followers(&self, config: &ReplicasConfig) -> Vec<BrokerId> {
+        let has_records = |broker| self.members.is_settled_voter(broker) && self.confirmed(broker) >= Some(self.shown_commit);
+        let roomy = self.live_voters(config).filter(|contact| !contact.headroom.is_full());
+        roomy.map(|contact| contact.broker).filter(|broker| *broker != self.me && has_records(*broker)).collect()
     }
 
     /// The other voters that answer.

@@ -35,6 +35,21 @@ impl Replicas {
         room.free_bytes(log_id) == 0 || self.group(log_id).is_some_and(|group| group.refuses_records(&self.config, room))
     }
 
+    /// The partitions that this broker leads on a disk without space for new records.
+    #[doc(hidden)]
+    pub fn led_without_space(&self) -> impl Iterator<Item = LogId> {
+        let room = &self.disk.room;
+        let groups = room.has_full_folder().then(|| self.groups()).into_iter().flatten();
+        let led = groups.filter(|group| group.is_leader() && group.has_followers()).map(|group| group.id());
+        led.filter(|log_id| *log_id != LogId::CONTROLLER && room.free_bytes(*log_id) == 0)
+    }
+
+    /// The followers of a log that could lead it: they have free space and all committed records.
+    #[doc(hidden)]
+    pub fn roomy_followers(&self, log_id: LogId) -> Vec<BrokerId> {
+        self.group(log_id).map(|group| group.roomy_followers(&self.config)).unwrap_or_default()
+    }
+
     /// A leader sends its log start to this full follower.
     pub(super) fn start_message(&mut self, from: BrokerId, mut body: Bytes) {
         let group = body.try_get_u64_le().ok().and_then(|log_id| self.group(LogId(log_id)));
