@@ -31,6 +31,7 @@ mod shells;
 mod shuffle;
 mod steps;
 mod streams;
+mod swaps;
 
 pub(crate) use aim::Aim;
 pub(crate) use repairs::Repairs;

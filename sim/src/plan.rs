@@ -40,6 +40,7 @@ pub(crate) struct Prepared {
     pub(crate) asks_fresh_leaders: bool,
     pub(crate) awaits_leaders: bool,
     pub(crate) fails_over: bool,
+    pub(crate) swaps: bool,
     /// The broker whose disk loses entries after the healing, and the microseconds until it restarts.
     pub(crate) forgetting: Option<(usize, u64)>,
 }
@@ -70,6 +71,7 @@ impl Prepared {
             asks_fresh_leaders: plan.is(Setting::AsksFreshLeaders),
             awaits_leaders: plan.is(Setting::AwaitsLeaders),
             fails_over: plan.is(Setting::FailsOver),
+            swaps: plan.is(Setting::Swaps),
             forgetting: (plan.is(Setting::Forgets) && shape.brokers > 1).then_some(forgetting),
             shape,
         })

@@ -342,6 +342,8 @@ counters! {
     journal_refused,
     /// Misdirected writes.
     misdirected,
+    /// Batches that one of another partition has replaced.
+    swapped,
     /// Power cuts that lost data of a sync that had only claimed to succeed.
     lies,
     /// Logs whose newest entries a disk lost after it had reported them as synced.

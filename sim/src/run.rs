@@ -9,8 +9,10 @@
 //! 4. A waiting consumer must get one more record in time ([`Hearing`]).
 //! 5. If the plan asks for it, sleeping partitions must replace a dead leader (`run/failover.rs`), and a broker that stops must
 //!    be fenced (`run/departure.rs`).
+//! 6. If the plan asks for it, the scrubbers must find a batch of another partition (`run/comparison.rs`).
 
 mod archives;
+mod comparison;
 mod departure;
 mod failover;
 mod faults;
@@ -92,6 +94,7 @@ struct Run {
     asks_fresh_leaders: bool,
     awaits_leaders: bool,
     fails_over: bool,
+    swaps: bool,
     /// The broker whose disk still has to lose entries after the healing, and the microseconds until it restarts.
     forgetting: Option<(usize, u64)>,
     /// The run ends at this time, even if its checks are not complete.
@@ -238,6 +241,7 @@ impl Run {
             asks_fresh_leaders: plan.asks_fresh_leaders,
             awaits_leaders: plan.awaits_leaders,
             fails_over: plan.fails_over,
+            swaps: plan.swaps,
             forgetting: plan.forgetting,
             until_us: u64::MAX,
             hearing: None,
@@ -303,6 +307,7 @@ impl Run {
                         self.finish();
                         self.fail_over();
                         self.depart();
+                        self.swap_batch();
                         return;
                     }
                 }

@@ -49,6 +49,12 @@ impl Broker {
         core::mem::take(&mut self.notices)
     }
 
+    /// How many differences between replicas this broker has seen since its start.
+    #[doc(hidden)]
+    pub fn differences_seen(&self) -> u64 {
+        self.local.replicas.differences_seen()
+    }
+
     /// The status at the end of a round.
     #[must_use]
     pub fn status(&self) -> Status {

@@ -32,6 +32,8 @@ pub(crate) struct Repairs {
     pub(crate) scrub: ScrubRules,
     /// Without backups, `decay` also hits entries that only the other replicas know to be durable.
     pub(super) has_backups: bool,
+    /// The log that has got a batch of another partition, and that batch.
+    pub(super) swapped: Option<(LogId, bytes::Bytes)>,
     is_watching: bool,
     /// How often a copy of a file began, by broker and life.
     copies: SortedMap<(usize, u64, FileName), u64>,
@@ -42,7 +44,7 @@ impl Repairs {
         let mut scrub = ScrubRules { bytes_per_second: plan.get(Setting::ScrubRate), ..ScrubRules::default() };
         scrub.pause_ms = plan.get(Setting::ScrubPauseMs);
         scrub.first_ms = scrub.first_ms.min(scrub.pause_ms);
-        let only_decays = plan.fault_count() == 1 + plan.count(Setting::FailsOver)
+        let only_decays = plan.fault_count() == 1 + plan.count(Setting::FailsOver) + plan.count(Setting::Swaps)
             && plan.faults.iter().any(|fault| matches!(fault.kind, FaultKind::Decay { .. }))
             && !plan.is(Setting::Outdated)
             && !plan.clients.iter().any(|client| matches!(client.kind, ClientKind::Admin {}));
@@ -130,7 +132,7 @@ impl Cluster {
         let is_open = self.is_open(node, log_id);
         let is_derived = matches!(piece.file, FileName::Index { .. })
             || matches!(piece.file, FileName::Producers { .. }) && (is_open || own.start.0 <= 2);
-        if is_derived || own.install.is_some() || piece.index.is_some_and(|index| index < own.start) {
+        if is_derived || self.is_swapped(log_id) || own.install.is_some() || piece.index.is_some_and(|index| index < own.start) {
             return true;
         }
         // Without its log, a replica can only be sure of an entry that both know as committed.
@@ -168,7 +170,7 @@ impl Cluster {
             let is_met = |piece: &Piece<'_>| piece.position >= position && piece.index <= Some(end) && piece.is_damaged(disk);
             if !self.is_open(node, log_id) {
                 self.counters.refusals += 1;
-            } else if pieces(disk, file).iter().any(is_met) {
+            } else if !self.is_swapped(log_id) && pieces(disk, file).iter().any(is_met) {
                 let what =
                     format!("A start repairs the damage that it reads before it uses a log, but broker {node} uses {file:?}.");
                 self.fail(FailureKind::Safety, "bit-rot", what);
@@ -181,6 +183,7 @@ impl Cluster {
         if let DiskAction::Overwrite { file, position, data } = action {
             self.counters.repaired += 1;
             self.trace.bytes(data);
+            self.judge(self.check_swap(node, data));
             self.judge(self.watch.may_overwrite(node, self.disk(node), (*file, *position), data));
         } else if let DiskAction::Remove { files } = action {
             files.iter().for_each(|file| self.nodes[node].disk.note_deleted(*file));

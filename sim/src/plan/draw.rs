@@ -55,6 +55,9 @@ pub fn draw_plan(seed: u64) -> Plan {
     if sleeps_long && plan.brokers() >= 3 {
         plan.set(Setting::FailsOver, 1);
     }
+    if plan.brokers() >= 2 && draw(seed, Stream::Checks, &[0, 10]).chance(1, 4) {
+        plan.set(Setting::Swaps, 1);
+    }
     plan
 }
 

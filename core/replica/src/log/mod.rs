@@ -80,5 +80,5 @@ pub(crate) use replica_log::{CatchUpPlan, Truncation, Write, walk_run};
 pub use replica_log::{ReadPlan, RecordRun, ReplicaLog, Stretch, TimedStretch};
 pub use scan::ControllerRecord;
 pub(crate) use scan::{Donation, LogScan, ScanStep, Scanned};
-pub(crate) use survey::{Part, Patch, Span, SpanEnd};
+pub(crate) use survey::{Evidence, Part, Patch, Span, SpanEnd};
 pub use time_search::{SearchEnd, Sought, TimeSearch, TimeSearched, TimedRecord};

@@ -24,6 +24,7 @@ mod checked;
 mod compacting;
 mod copy;
 mod holes;
+mod likeness;
 mod reading;
 mod recovery_point;
 mod sealed;

@@ -8,7 +8,7 @@ mod patch;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use patch::Patch;
+pub(crate) use patch::{Evidence, Patch};
 
 use super::archive::hash_of;
 use super::batch::{Batch, private_payload};
@@ -58,6 +58,8 @@ pub(crate) struct Span {
     pub mark: Option<Mark>,
     /// In the archive: the hash of the file before and after the span, if the index has them.
     pub chains: Option<(u64, u64)>,
+    /// The positions in the file and the CRCs of whole batches that a majority of the replicas does not have.
+    pub foreign: Vec<(u64, u32)>,
 }
 
 /// A whole batch, or a gap.
@@ -87,7 +89,8 @@ impl Part {
 impl Span {
     /// A span of which the log knows only where it begins.
     pub(crate) fn unindexed(file: FileName, position: u64, length: u32, first: Border, terms: RangeInclusive<Term>) -> Span {
-        Span { file, position, length, first, end: SpanEnd::Unknown, terms, epochs: Vec::new(), mark: None, chains: None }
+        let (epochs, foreign) = (Vec::new(), Vec::new());
+        Span { file, position, length, first, end: SpanEnd::Unknown, terms, epochs, mark: None, chains: None, foreign }
     }
 
     pub(crate) fn is_archived(&self) -> bool {
@@ -153,7 +156,8 @@ impl Span {
 
     /// The whole batch at a position, if it can be one of this span.
     fn batch_at(&self, bytes: &Bytes, at: usize, term_min: Term) -> Option<Batch> {
-        let batch = Batch::parse_whole(bytes.get(at..)?).ok()?;
+        let is_own = |batch: &Batch| !self.foreign.contains(&(self.position + at as u64, batch.crc));
+        let batch = Batch::parse_whole(bytes.get(at..)?).ok().filter(is_own)?;
         let is_known = !batch.is_private || !self.is_archived() && private_payload(&bytes.slice(at..at + batch.length)).is_some();
         let is_marked = |mark: Mark| u32::try_from(at) != Ok(mark.at) || mark.crc == batch.crc || batch.is_filler;
         (is_known && batch.term >= term_min && self.may_have(&batch) && self.mark.is_none_or(is_marked)).then_some(batch)

@@ -22,6 +22,7 @@
 #![allow(clippy::field_reassign_with_default, reason = "protobuf's types carry fields that are not ours to name")]
 
 mod cleaner;
+mod comparison_message;
 mod copy_message;
 mod damage;
 mod disk_queue;

@@ -11,7 +11,10 @@
 //! 4 Refuse  base offset i64, base index u64, position u64
 //! 5 Filled
 //! ```
+//!
+//! `comparison_message` has the kinds 6 to 8.
 
+use super::comparison_message::{Question, Sums};
 use crate::ids::{Index, LogId, Offset, Term};
 use crate::log::{Donation, Position};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
@@ -75,6 +78,10 @@ pub(crate) enum RepairMessage {
     Refuse(FilePlace),
     /// The sender has written fillers, which the other replicas can copy.
     Filled,
+    Question(Question),
+    Sums(Sums),
+    /// The receiver has another batch at this entry than the sender. With index 0: another archived file.
+    Hint(Index),
 }
 
 impl RepairMessage {
@@ -111,6 +118,18 @@ impl RepairMessage {
             }
             RepairMessage::Renew => 3,
             RepairMessage::Filled => 5,
+            RepairMessage::Question(question) => {
+                question.encode(&mut out);
+                6
+            }
+            RepairMessage::Sums(sums) => {
+                sums.encode(&mut out);
+                7
+            }
+            RepairMessage::Hint(index) => {
+                out.put_u64_le(index.0);
+                8
+            }
             RepairMessage::Refuse(place) => {
                 put_place(&mut out, *place);
                 4
@@ -141,6 +160,9 @@ impl RepairMessage {
             3 => RepairMessage::Renew,
             4 => RepairMessage::Refuse(place(input)?),
             5 => RepairMessage::Filled,
+            6 => RepairMessage::Question(Question::decode(input)?),
+            7 => RepairMessage::Sums(Sums::decode(input)?),
+            8 => RepairMessage::Hint(Index(word(input)?)),
             _ => return None,
         };
         input.is_empty().then_some((log_id, message))

@@ -33,6 +33,11 @@ impl ReplicaLog {
                     let position = plan.position + at as u64;
                     return Err(format!("{:?} position {position}: another batch where entry {index} was written", plan.file));
                 }
+                Ok(batch)
+                    if index >= low && self.foreign_in(plan.file).any(|it| it == (plan.position + at as u64, batch.crc)) =>
+                {
+                    return Err(format!("{:?}: the other replicas have another entry {index}", plan.file));
+                }
                 Ok(batch) if batch.base_offset != offset || batch.term != self.term(index) => {
                     let position = plan.position + at as u64;
                     return Err(format!(
@@ -144,6 +149,12 @@ impl ReplicaLog {
                 }
                 continue;
             }
+            if self.is_foreign(batch.base_offset, batch.crc) {
+                if parts.is_empty() {
+                    return Err(damage("the other replicas have another one"));
+                }
+                break;
+            }
             if data.len() < batch.length {
                 if parts.is_empty() {
                     return Err(damage("its length is wrong"));
@@ -250,6 +261,23 @@ mod tests {
             assert!(what.contains("another batch"), "{what}");
         }
         assert!(stretches > 0, "there are several stretches");
+    }
+
+    #[test]
+    fn a_foreign_batch_reaches_neither_a_consumer_nor_a_follower() {
+        let (mut log, own) = filled(5, 4);
+        let span = log.span_of(Index(2)).expect("one row");
+        let third = span.survey(&own).into_iter().find(|part| part.first.offset == Offset(2)).expect("four batches");
+        let ReadPlan::Disk { stretch, .. } = log.plan_read(Offset(0), Offset(4), 1000) else { panic!("nothing is in memory") };
+        let batches = |log: &ReplicaLog, from| {
+            let run = log.finish_read(Offset(from), Offset(4), 1000, stretch, &own.clone().into(), Mutant::None);
+            run.ok().map(|run| run.whole_batches().len())
+        };
+        let plan = log.plan_catch_up(Index(2), 1000);
+        let is_sent = |log: &ReplicaLog| log.parse_catch_up(&plan, Index(2), &own.clone().into(), Mutant::None).is_ok();
+        assert_eq!(([0, 2, 3].map(|from| batches(&log, from)), is_sent(&log)), ([Some(4), Some(2), Some(1)], true));
+        log.note_foreign(crate::log::Hole::of(&span, &third), third.batch.map(|batch| batch.crc));
+        assert_eq!(([0, 2, 3].map(|from| batches(&log, from)), is_sent(&log)), ([Some(2), None, Some(1)], false));
     }
 
     #[test]

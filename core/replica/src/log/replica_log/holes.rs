@@ -56,6 +56,8 @@ pub(super) struct Holes {
     /// Whether a survey has found fillers on the disk since.
     is_filled: bool,
     is_suspect: bool,
+    /// Whole batches with their CRC, and archived files, that a majority of the replicas does not have.
+    foreign: Vec<(Hole, Option<u32>)>,
 }
 
 impl ReplicaLog {
@@ -71,7 +73,33 @@ impl ReplicaLog {
     pub(crate) fn set_sound(&mut self) {
         // If the real batches are back, only the next start gets their hashes right.
         self.holes.take_if(|holes| !holes.is_bridged || holes.is_filled);
-        self.holes.iter_mut().for_each(|holes| holes.is_suspect = false);
+        self.holes.iter_mut().for_each(|holes| (holes.is_suspect, holes.foreign) = (false, Vec::new()));
+    }
+
+    /// Treats a whole batch with this CRC, or an archived file, as damaged. Returns whether that is news.
+    pub(crate) fn note_foreign(&mut self, place: Hole, crc: Option<u32>) -> bool {
+        let (foreign, new) = (&mut self.holes.get_or_insert_default().foreign, (place, crc));
+        let is_new = foreign.len() < HOLES_PER_LOG_MAX && !foreign.contains(&new);
+        foreign.extend(is_new.then_some(new));
+        is_new
+    }
+
+    fn foreign(&self) -> &[(Hole, Option<u32>)] {
+        self.holes.as_ref().map_or(&[], |holes| &holes.foreign)
+    }
+
+    /// The positions and CRCs of the foreign batches of a segment.
+    pub(super) fn foreign_in(&self, file: FileName) -> impl Iterator<Item = (u64, u32)> {
+        self.foreign()
+            .iter()
+            .filter(move |(place, _)| place.file == file)
+            .filter_map(|(place, crc)| Some((place.positions.start, (*crc)?)))
+    }
+
+    /// Whether the records at this offset, in a batch with this CRC, are foreign.
+    pub(super) fn is_foreign(&self, offset: Offset, crc: u32) -> bool {
+        let has = |place: &Hole| (place.first.offset..place.end.offset).contains(&offset);
+        self.foreign().iter().any(|(place, its)| has(place) && its.is_none_or(|its| its == crc))
     }
 
     pub(crate) fn set_bridged(&mut self) {
@@ -131,6 +159,7 @@ impl ReplicaLog {
     pub(crate) fn forget_deleted_holes(&mut self) {
         let Some(mut holes) = self.holes.take() else { return };
         holes.list.retain(|hole| self.file_length(hole.file).is_some_and(|length| hole.positions.start < length));
+        holes.foreign.retain(|(place, _)| self.file_length(place.file).is_some());
         self.holes = Some(holes);
     }
 

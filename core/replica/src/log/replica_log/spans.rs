@@ -35,6 +35,17 @@ impl ReplicaLog {
         Some((self.segments[number].base_chain, next.base_chain))
     }
 
+    /// The hash before a file, the last entry that a check of the file covers, and the hash after that entry. In a segment that may
+    /// still change, that is the last committed entry.
+    pub(crate) fn checked_chains(&self, file: FileName) -> Option<(u64, Index, u64)> {
+        if let Some((before, after)) = self.file_chains(file) {
+            let next = self.segment_number(file).map(|number| self.segments[number + 1].base_index);
+            return Some((before, next.map_or(Index(u64::MAX), |next| Index(next.0 - 1)), after));
+        }
+        let segment = &self.segments[self.segment_number(file)?];
+        (segment.base_index <= self.settled).then_some((segment.base_chain, self.settled, self.settled_chain))
+    }
+
     /// The row that has this byte. `None` if there is none, or if it is not completely written.
     pub(crate) fn span_at(&self, file: FileName, position: u64) -> Option<Span> {
         self.file_length(file).filter(|length| position < *length)?;
@@ -67,6 +78,7 @@ impl ReplicaLog {
             end: SpanEnd::At(Border { index, offset }),
             epochs,
             mark: row.mark,
+            foreign: self.foreign_in(span.file).collect(),
             ..span
         })
     }

@@ -15,6 +15,16 @@ const FLIPS_MAX: u32 = 4;
 const OFFSET_AND_LENGTH: Range<usize> = 0..12;
 const CRC: Range<usize> = 17..21;
 
+/// The verdict of a replica's own bytes on a donor's batch.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Evidence {
+    /// They have its CRC or its content.
+    For,
+    /// They have an intact header with another CRC.
+    Against,
+    Nothing,
+}
+
 /// Bytes to write over a part of a file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Patch {
@@ -99,6 +109,22 @@ impl Span {
             Batch::parse(own.get(at..).unwrap_or_default())
                 .is_ok_and(|old| old.base_offset == new.base_offset && old.length != new.length && old.crc != new.crc)
         })
+    }
+
+    /// Compares a donor's batch with the bytes at its place.
+    pub(crate) fn evidence(&self, own: &Bytes, at: usize, donated: &[u8]) -> Evidence {
+        let (own, Ok(new)) = (own.get(at..).unwrap_or_default(), BatchHeader::parse(donated)) else { return Evidence::Nothing };
+        let crc = own.get(CRC).and_then(|crc| crc.try_into().ok()).map(u32::from_be_bytes);
+        let is_marked = self.mark.is_some_and(|mark| u32::try_from(at) == Ok(mark.at) && mark.crc == new.crc);
+        let is_near = crc.is_some_and(|crc| (crc ^ new.crc).count_ones() <= FLIPS_MAX);
+        if is_marked || is_near || own.get(CRC.end..donated.len()) == donated.get(CRC.end..) {
+            return Evidence::For;
+        }
+        // A header is intact if the fields on both sides of its CRC are. A whole batch in a gap is foreign itself.
+        let place =
+            |it: &BatchHeader| (it.base_offset, it.total_len(), it.partition_leader_epoch, it.last_offset_delta, it.record_count);
+        let is_intact = BatchHeader::parse(own).is_ok_and(|old| place(&old) == place(&new) && old.record_count > 0);
+        if is_intact && Batch::parse_whole(own).is_err() { Evidence::Against } else { Evidence::Nothing }
     }
 
     /// Cuts a patch before its first private batch in whose place `own` has a header with quite another CRC. A misdirected write

@@ -7,7 +7,10 @@
 //! |---|---|
 //! | `checking` | reads files and notes their holes |
 //! | `scrubbing` | has all files checked, slowly |
+//! | `comparing` | finds whole batches that the other replicas don't have |
+//! | `summing` | reads the checksums for that |
 //! | `repairing` | asks the other replicas for the bytes of a hole |
+//! | `vouching` | decides which of their batches to believe |
 //! | `holding` | the same for a replica that startup could not read |
 //! | `donating` | answers such questions |
 //!
@@ -15,15 +18,20 @@
 //! `core/decisions/2026-12-29-damage-is-repaired-in-place.md`.
 
 mod checking;
+mod comparing;
 mod donating;
 mod holding;
 mod passed;
 mod repairing;
 mod scrubbing;
+mod summing;
+mod vouching;
 
 use self::checking::{Check, Checking};
+use self::comparing::Comparing;
 use self::repairing::Repair;
 use self::scrubbing::Scrubber;
+use self::summing::Summing;
 use super::Replicas;
 use crate::disk::{DiskAction, FileName};
 use crate::ids::{BrokerId, DiskId, LogId};
@@ -51,6 +59,7 @@ enum Purpose {
     Repair,
     /// It reads for this broker.
     Donate(BrokerId, Ask, Span),
+    Sum(Summing),
 }
 
 /// All checks and repairs of a broker.
@@ -62,6 +71,7 @@ pub(super) struct Healing {
     /// Files in which a read has met damage.
     suspects: SortedMap<(LogId, FileName), Check>,
     scrubber: Scrubber,
+    comparing: Comparing,
     /// The newest question of each other replica.
     asked: SortedMap<(LogId, BrokerId), Ask>,
     /// With the generation of the log when they began.
@@ -83,6 +93,11 @@ impl Healing {
         }
     }
 
+    fn count_found(&mut self) {
+        self.totals.found += 1;
+        self.totals.scrubbing.iter_mut().for_each(|pass| pass.found += 1);
+    }
+
     fn wake(&mut self, log_id: LogId) {
         self.ready.insert(log_id);
         self.has_work = true;
@@ -91,6 +106,7 @@ impl Healing {
     /// Ends all work on a replica that is removed, or whose folder has failed.
     pub(super) fn end(&mut self, log_id: LogId) {
         self.repairs.remove(&log_id);
+        self.comparing.end(log_id);
         self.suspects.retain(|_, check| check.log_id != log_id);
         self.operations.retain(|_, (other, ..)| *other != log_id);
     }
@@ -99,21 +115,23 @@ impl Healing {
 impl Replicas {
     /// The damage that this broker knows of.
     pub fn damage(&self) -> impl Iterator<Item = Damage> {
-        self.healing.repairs.iter().flat_map(|(log_id, repair)| {
+        let repaired = self.healing.repairs.iter().flat_map(|(log_id, repair)| {
             let holes = self.group(*log_id).map_or(&[][..], |group| group.log().holes());
             holes.iter().chain(&repair.unplaced).map(|hole| self.describe(*log_id, hole))
-        })
+        });
+        repaired.chain(self.ties())
     }
 
     /// The replicas that are being checked or repaired, or have lost records.
     #[doc(hidden)]
     pub fn damaged_logs(&self) -> impl Iterator<Item = LogId> {
-        self.healing.repairs.keys().copied()
+        let repairs = &self.healing.repairs;
+        repairs.keys().copied().chain(self.healing.comparing.tied_logs().filter(|log_id| !repairs.contains_key(log_id)))
     }
 
     /// Counters of repairs, and the state of the scrubber.
     pub fn healing_totals(&self) -> HealingTotals {
-        HealingTotals { replicas_damaged: self.healing.repairs.len(), ..self.healing.totals }
+        HealingTotals { replicas_damaged: self.damaged_logs().count(), ..self.healing.totals }
     }
 
     /// Takes the steps of repairs and scrubs, for the operator.
@@ -149,8 +167,7 @@ impl Replicas {
 
     /// Counts new damage, and names each file once. Disks seldom fail in one place only, so the scrubber begins.
     fn found(&mut self, log_id: LogId, hole: &Hole) {
-        self.healing.totals.found += 1;
-        self.healing.totals.scrubbing.iter_mut().for_each(|pass| pass.found += 1);
+        self.healing.count_found();
         self.healing.scrubber.alarm();
         if self.healing.repairs.entry(log_id).or_default().named.insert(hole.file) {
             self.healing.tell(HealingNews::Found(self.describe(log_id, hole)));
@@ -171,7 +188,8 @@ impl Replicas {
 
     pub(super) fn repair_message(&mut self, now: Now, from: BrokerId, body: Bytes) {
         let Some((log_id, message)) = RepairMessage::decode(body) else { return self.dropped.frames += 1 };
-        if self.recorded_members(log_id).is_none() {
+        // A comparison waits for the answer of a broker that has no such replica yet.
+        if self.recorded_members(log_id).is_none() && !matches!(message, RepairMessage::Question(_)) {
             return self.dropped.unknown_log += 1;
         }
         match message {
@@ -183,6 +201,15 @@ impl Replicas {
                 }
             }
             RepairMessage::Answer(answer) => self.answered(log_id, from, answer),
+            RepairMessage::Question(question) => {
+                self.healing.comparing.asked.insert(from, (log_id, question));
+                self.healing.has_work = true;
+            }
+            RepairMessage::Sums(sums) => {
+                self.healing.comparing.take_answer(from, sums);
+                self.healing.has_work = true;
+            }
+            RepairMessage::Hint(index) => self.take_hint(log_id, index),
             RepairMessage::Filled => self.ask_again(now, log_id, from, None),
             RepairMessage::Renew => {
                 if let Some(group) = self.groups.get_mut(&log_id).filter(|group| group.is_leader()) {
@@ -221,7 +248,7 @@ impl Replicas {
 
     pub(super) fn tick_healing(&mut self, now: Now) {
         let healing = &mut self.healing;
-        healing.has_work |= healing.scrubber.is_due(now.monotonic);
+        healing.has_work |= healing.scrubber.is_due(now.monotonic) || healing.comparing.is_due(now.monotonic);
         if !healing.repairs.is_empty() && healing.look_at <= now.monotonic {
             healing.look_at = now.monotonic.plus_ms(LOOK_MS);
             healing.ready.extend(healing.repairs.keys().copied());
@@ -236,7 +263,9 @@ impl Replicas {
                 self.donate(log_id, from, ask, out);
             } else if let Some(log_id) = self.healing.ready.pop_first() {
                 self.go_on_repairing(now, log_id, out);
-            } else if !self.go_on_checking(now, out) {
+            } else if let Some((from, (log_id, question))) = self.healing.comparing.asked.pop_first() {
+                self.answer_question(log_id, from, question, out);
+            } else if !self.go_on_checking(now, out) && !self.go_on_comparing(now, out) {
                 break;
             }
         }
@@ -266,6 +295,7 @@ impl Replicas {
         match purpose {
             Purpose::Check(checking) => self.checked(checking, data, out),
             Purpose::Rewrite(file) => self.rewritten(log_id, file),
+            Purpose::Sum(summing) => self.sums_read(log_id, summing, data),
             Purpose::Repair => self.repair_step_done(now, log_id, data),
             Purpose::Donate(to, ask, span) => self.donation_read(log_id, to, ask, &span, data),
         }

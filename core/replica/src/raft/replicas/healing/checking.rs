@@ -1,11 +1,13 @@
 //! Reads a file from the disk, compares it with what the log knows, and notes its holes. One read runs at a time. A file that a
 //! reader has complained about goes before the scrubber's.
 
+use super::comparing::Reason;
 use super::{Purpose, Replicas};
 use crate::disk::{DiskAction, FileName};
-use crate::ids::{LogId, Offset};
+use crate::ids::{Index, LogId, Offset};
 use crate::limits::HOLES_PER_LOG_MAX;
 use crate::log::{Hole, Part, ReadPlan, Span, decode_producers, digest};
+use crate::mutant::Mutant;
 use crate::output::Outputs;
 use crate::raft::damage::HealingNews;
 use crate::time::Now;
@@ -13,7 +15,7 @@ use bytes::Bytes;
 use core::ops::Range;
 
 /// A read has whole rows, until it has so many bytes.
-const READ_BYTES: u64 = 1024 * 1024;
+pub(super) const READ_BYTES: u64 = 1024 * 1024;
 
 /// The part of a file that is still to be read.
 #[derive(Debug)]
@@ -23,12 +25,14 @@ pub(super) struct Check {
     positions: Range<u64>,
     /// The hash of the batches before them, if the check has seen all.
     chain: Option<u64>,
+    /// If the check began with the file: the last entry to hash, and the hash that the log knows for it.
+    goal: Option<(Index, u64)>,
     pub is_scrub: bool,
 }
 
 impl Check {
     pub(super) fn scrub(log_id: LogId, file: FileName) -> Check {
-        Check { log_id, file, positions: 0..u64::MAX, chain: None, is_scrub: true }
+        Check { log_id, file, positions: 0..u64::MAX, chain: None, goal: None, is_scrub: true }
     }
 }
 
@@ -55,7 +59,11 @@ impl Replicas {
         match healing.suspects.get_mut(&(log_id, file)) {
             // The reader comes back if the check has passed its place.
             Some(check) => check.positions.end = check.positions.end.max(positions.end),
-            None => _ = healing.suspects.insert((log_id, file), Check { log_id, file, positions, chain: None, is_scrub: false }),
+            None => {
+                _ = healing
+                    .suspects
+                    .insert((log_id, file), Check { log_id, file, positions, chain: None, goal: None, is_scrub: false })
+            }
         }
         healing.has_work = true;
     }
@@ -64,6 +72,7 @@ impl Replicas {
     pub(super) fn is_suspected(&self, log_id: LogId) -> bool {
         let first = self.healing.suspects.range((log_id, FileName::Meta(0))..).map(|(_, check)| check).take(1);
         first.chain(self.running_check()).any(|check| check.log_id == log_id && !check.is_scrub)
+            || self.healing.comparing.is_searching(log_id)
     }
 
     fn running_check(&self) -> Option<&Check> {
@@ -91,6 +100,12 @@ impl Replicas {
         let Some(group) = self.group(log_id) else { return true };
         let mut spans: Vec<Span> = Vec::new();
         let read = if let Some(length) = group.log().file_length(file) {
+            if check.positions.start == 0 {
+                let chains = group.log().checked_chains(file);
+                let is_hashed = group.log().file_chains(file).is_some() || !self.config.mutant.is(Mutant::ActiveSegmentNotHashed);
+                (check.chain, check.goal) =
+                    chains.filter(|_| is_hashed).map(|(before, last, after)| (before, (last, after))).unzip();
+            }
             check.positions.end = check.positions.end.min(length);
             let end = check.positions.end.min(check.positions.start.saturating_add(READ_BYTES));
             while check.positions.start < end
@@ -108,6 +123,9 @@ impl Replicas {
                 self.count_scrub(now, length.into(), !spans.is_empty());
             }
             self.operate(log_id, DiskAction::Inspect { file, position, length }, Purpose::Check(Checking(check, spans)), out);
+        } else if let Some((last, _)) = check.goal {
+            // The last row is still being written.
+            self.hashed(&check, last, None);
         }
         true
     }
@@ -119,12 +137,14 @@ impl Replicas {
             return data.into_iter().for_each(|data| self.check_side_file(log_id, file, data, out));
         };
         let Some(log) = self.group(log_id).map(|group| group.log()) else { return };
-        let (chains, length) = (log.file_chains(file).filter(|_| !log.is_bridged()), log.file_length(file));
+        let (length, last) = (log.file_length(file), check.goal.map_or(Index(0), |(last, _)| last));
+        check.chain = check.chain.filter(|_| !log.is_bridged());
+        let passes_goal = data.is_some() && spans.iter().filter_map(Span::border_after).any(|end| end.index > last);
         if let Some(mut data) = data {
-            check.chain = if first == 0 { chains.map(|(before, _)| before) } else { check.chain };
             for span in &spans {
                 let parts = span.survey(&data.split_to(data.len().min(span.length as usize)));
-                check.chain = check.chain.and_then(|chain| parts.iter().try_fold(chain, |chain, part| hash(chain, span, part)));
+                let mut hashed = parts.iter().take_while(|part| part.first.index <= last);
+                check.chain = check.chain.and_then(|chain| hashed.try_fold(chain, |chain, part| hash(chain, span, part)));
                 if self.note_survey(log_id, span, &parts) && !check.is_scrub {
                     check.positions.end = u64::MAX;
                 }
@@ -132,15 +152,30 @@ impl Replicas {
         } else {
             (check.positions.start, check.chain) = (first, None);
         }
-        let is_other = check.chain.zip(chains).is_some_and(|(found, (_, known))| found != known);
-        if is_other && length == Some(check.positions.start) {
-            self.found_other_batches(log_id, Hole::somewhere_in(file, 0..check.positions.start));
-        } else if check.is_scrub {
+        let is_at_end = matches!(file, FileName::Archive { .. }) && length == Some(check.positions.start);
+        if let Some((_, known)) = check.goal.take_if(|_| passes_goal || is_at_end) {
+            self.hashed(&check, last, check.chain.map(|found| found == known));
+        }
+        if check.is_scrub {
             self.healing.scrubber.go_on_with(check);
         } else if !check.positions.is_empty() {
             self.healing.suspects.insert((log_id, file), check);
         }
         self.healing.wake(log_id);
+    }
+
+    /// A check has read a file up to the entry `last`. `is_known` says whether its hash is right, if it has one.
+    fn hashed(&mut self, check: &Check, last: Index, is_known: Option<bool>) {
+        let (log_id, file) = (check.log_id, check.file);
+        let entries = if let FileName::Segment { base_index, .. } = file { Some(base_index..Index(last.0 + 1)) } else { None };
+        let hole = Hole::somewhere_in(file, 0..check.positions.start);
+        let mut compare = |reason| entries.clone().is_some_and(|entries| self.compare(log_id, reason, None, entries));
+        match is_known {
+            None => _ = check.is_scrub && compare(Reason::Unhashed),
+            Some(true) => {}
+            Some(false) if compare(Reason::OtherHash(hole.clone())) => {}
+            Some(false) => self.found_other_batches(log_id, hole),
+        }
     }
 
     /// Notes the holes of a span. Returns whether one is new.
@@ -168,8 +203,7 @@ impl Replicas {
             Some(data) => DiskAction::Overwrite { file, position: 0, data },
             None => DiskAction::Remove { files: vec![file] },
         };
-        self.healing.totals.found += 1;
-        self.healing.totals.scrubbing.iter_mut().for_each(|pass| pass.found += 1);
+        self.healing.count_found();
         self.healing.tell(HealingNews::Rewritten(self.describe(log_id, &Hole::somewhere_in(file, 0..data.len() as u64))));
         self.operate(log_id, action, Purpose::Rewrite(file), out);
     }

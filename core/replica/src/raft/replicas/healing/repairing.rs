@@ -115,6 +115,10 @@ pub(super) struct Repair {
     /// Files that the operator has heard of.
     pub named: SortedSet<FileName>,
     pub refusal: Option<&'static str>,
+    /// Segments that had a foreign batch. After their repair, their hash shows whether the log's memory has it too.
+    pub unhashed: SortedSet<FileName>,
+    /// Donors that have been told that a batch of theirs is in doubt.
+    pub hinted: SortedSet<BrokerId>,
     bytes: u64,
     /// Whether the open write has fillers.
     is_filling: bool,
@@ -188,6 +192,9 @@ impl Replicas {
         repair.unplaced.take_if(|hole| !log.is_damaged() || log.file_length(hole.file).is_none());
         repair.tries.retain(|key, _| log.holes().binary_search_by_key(key, Hole::key).is_ok());
         if log.holes().is_empty() && repair.unplaced.is_none() && !is_suspected {
+            if let Some(file) = repair.unhashed.pop_first() {
+                return self.suspect(file, 0..u64::MAX);
+            }
             group.log_mut().set_sound();
             group.want_snapshot(None);
             if let Some(repair) = self.healing.repairs.remove(&log_id).filter(|repair| !repair.named.is_empty()) {
@@ -289,7 +296,7 @@ impl Replicas {
         self.healing.wake(log_id);
     }
 
-    fn weigh_answers(&mut self, now: Now, log_id: LogId, attempt: Box<Attempt>, out: &mut Outputs) {
+    fn weigh_answers(&mut self, now: Now, log_id: LogId, mut attempt: Box<Attempt>, out: &mut Outputs) {
         let is_deleted = self.group(log_id).is_some_and(|group| group.log().file_length(attempt.hole.file).is_none());
         if is_deleted || attempt.generation != self.generation(log_id) {
             return self.healing.wake(log_id);
@@ -297,12 +304,13 @@ impl Replicas {
         if self.bound_lost_end(log_id, &attempt) {
             return self.healing.wake(log_id);
         }
+        let is_open = attempt.answers.iter().any(|(from, answer)| answer.is_none() && !self.healing.down.contains(from));
+        let waits = is_open && now.monotonic < attempt.until;
+        let answers = self.sift(log_id, &mut attempt, waits);
         if !self.repair_of(log_id).has_handed_over {
             let sound = attempt.said().filter(|(_, answer)| answer.is_sound).map(|(from, _)| from);
             self.repair_of(log_id).has_handed_over = self.hand_over(log_id, sound);
         }
-        let is_open = attempt.answers.iter().any(|(from, answer)| answer.is_none() && !self.healing.down.contains(from));
-        let waits = is_open && now.monotonic < attempt.until;
         let is_passed = self.held(log_id).is_some() && is_for_passed(&attempt);
         // A replica with the right command may still be busy with its own earlier damage.
         // The attempts at a passed row share the patience of the place at which the scan waits.
@@ -327,6 +335,7 @@ impl Replicas {
             return;
         }
         if waits {
+            attempt.answers = answers;
             return self.repair_of(log_id).step = Step::Asking(attempt);
         }
         if is_passed {

@@ -1,10 +1,11 @@
 //! The *scrubber* has all files checked at a low rate, so that damage is found while another replica still has the bytes.
 //!
 //! A pass begins with a random log, so that a broker that restarts often reaches all of them. It does not read the meta log: it
-//! has a new one written from memory.
+//! has a new one written from memory. After the files of a log, it has the log compared with the other replicas.
 
+use super::comparing::Reason;
 use super::{Check, Replicas};
-use crate::ids::LogId;
+use crate::ids::{Index, LogId, Offset};
 use crate::mutant::Mutant;
 use crate::raft::damage::{HealingNews, ScrubPass, ScrubRules};
 use crate::random::keyed_below;
@@ -31,6 +32,8 @@ struct Pass {
     logs: VecDeque<LogId>,
     /// The files of the current log.
     checks: VecDeque<Check>,
+    /// That log, until its comparison begins.
+    current: Option<LogId>,
     /// When the next read may begin. `None` if the operator waits for the pass.
     read_at: Option<Instant>,
 }
@@ -48,6 +51,11 @@ impl Scrubber {
             Some(pass) => pass.read_at.is_none_or(|at| at <= now && bytes_per_second > 0),
             None => bytes_per_second > 0 && (self.is_alarmed || rested_ms >= if self.has_passed { pause_ms } else { first_ms }),
         }
+    }
+
+    /// Whether the rate allows a read.
+    pub(super) fn may_read(&self, now: Instant) -> bool {
+        self.pass.as_ref().and_then(|pass| pass.read_at).is_none_or(|at| at <= now)
     }
 
     pub(super) fn go_on_with(&mut self, check: Check) {
@@ -77,7 +85,7 @@ impl Replicas {
         logs.rotate_left(usize::try_from(first).expect("at most the length"));
         let bytes_total = self.groups().map(|group| group.log().bytes()).sum();
         self.healing.totals.scrubbing = Some(ScrubPass { number, bytes_total, ..ScrubPass::default() });
-        self.healing.scrubber.pass = Some(Pass { logs, checks: VecDeque::new(), read_at });
+        self.healing.scrubber.pass = Some(Pass { logs, checks: VecDeque::new(), current: None, read_at });
         self.healing.scrubber.is_alarmed = false;
         self.healing.tell(HealingNews::ScrubBegun(bytes_total));
         self.meta.renew();
@@ -99,11 +107,18 @@ impl Replicas {
             self.begin_pass(Some(now.monotonic));
         }
         let pass = self.healing.scrubber.pass.as_mut()?;
+        if let Some(log_id) = pass.current.take_if(|_| pass.checks.is_empty())
+            && !self.config.mutant.is(Mutant::ReplicasNotCompared)
+        {
+            self.compare(log_id, Reason::Scrub, Some(Offset(0)), Index(0)..Index(u64::MAX));
+        }
+        let pass = self.healing.scrubber.pass.as_mut().filter(|_| !self.healing.comparing.is_busy())?;
         while pass.checks.is_empty()
             && let Some(log_id) = pass.logs.pop_front()
         {
             let group =
                 self.groups.get(&log_id).filter(|it| it.is_leader() || !self.config.mutant.is(Mutant::FollowersNotScrubbed));
+            pass.current = group.map(|_| log_id);
             pass.checks.extend(group.into_iter().flat_map(|group| group.files()).map(|file| Check::scrub(log_id, file)));
         }
         if let Some(log_id) = pass.checks.front().map(|check| check.log_id) {
