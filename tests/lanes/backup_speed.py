@@ -2,21 +2,27 @@
 """Measures `ottla backup` against a plain copy with the same store, and `ottla adopt` against MirrorMaker 2. It judges nothing.
 
     backup_speed.py [--megabytes 1000 10000] [--only folder bucket adopt] [--partitions 4] [--no-comparison]
+    backup_speed.py --against BINARY [--megabytes 400] [--repeats 5]
 
 The plain copy moves the backup's own objects between a local folder and the store, on as many threads, and fsyncs each file. The
 source of each copy is in the page cache, if it fits. Memory is the command's peak. The times of `adopt` and MirrorMaker 2 begin with
 their first copied record, so the JVM's start does not count. The disk needs twice the size, and three times for the bucket's plain copy.
+
+With `--against`, two builds take turns. Each backs up its own broker to a folder, restores that into an empty broker, and adopts the
+first broker into another empty one. An adoption counts from the command's start. The disk needs four times the size.
 """
 import argparse
 import os
 import shutil
+import statistics
 import subprocess
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 from pathlib import Path
 
-from brokers import Cluster, main, say, use_dist_binary
+from brokers import Cluster, binary, main, say, use_dist_binary
 from containers import expect, wait_for
 from kafka import Kafka
 from minio import Minio
@@ -129,15 +135,66 @@ def adopt(megabytes: int, partitions: int, *, compares: bool) -> None:
             say(f"ratio {follow('MirrorMaker 2', lambda target: mirror_maker(kafka, target), megabytes) / ours:.2f}")
 
 
+def stored(cluster: Cluster) -> int:
+    return sum(file.stat().st_size for file in Path(cluster.brokers[0].data).glob("bulk*/*.log"))
+
+
+def one_turn(source: Cluster, megabytes: int) -> dict[str, float]:
+    """The seconds of each command."""
+    place, records = f"{source.folder}/place", megabytes * RECORDS_PER_MEGABYTE
+    seconds = {"backup": measure(command(source, f"backup create --to {place} --parallel {THREADS}"), None)[0]}
+    with Cluster(1) as empty:
+        tool(empty, "cluster wait")
+        seconds["restore"] = measure(command(empty, f"backup restore --from {place} --parallel {THREADS}"), None)[0]
+        expect(copied(empty) == records, "the restore lacks records")
+    shutil.rmtree(place)
+    with Cluster(1) as empty:
+        tool(empty, "cluster wait")
+        os.sync()
+        began, almost = time.monotonic(), stored(source) * 0.99
+        with running(command(empty, f"adopt --from {source.bootstrap} --parallel {THREADS}"), Path(empty.folder, "copy.out")):
+            # A look at the files takes less from the copy than a command does.
+            wait_for("the adoption", lambda: stored(empty) >= almost and copied(empty) == records, 3600)
+            seconds["adopt"] = time.monotonic() - began
+    return seconds
+
+
+def side_by_side(other: str, megabytes: int, partitions: int, repeats: int) -> None:
+    programs = [binary(), os.path.abspath(other)]
+    turns: list[list[dict[str, float]]] = [[], []]
+    with ExitStack() as stack:
+        sources = []
+        for program in programs:
+            os.environ["OTTLA"] = program
+            sources.append(stack.enter_context(Cluster(1)))
+            fill(sources[-1], megabytes, partitions)
+        # The first turn only warms up. It also creates the internal topics.
+        for repeat in range(repeats + 1):
+            for side in (repeat % 2, 1 - repeat % 2):
+                os.environ["OTTLA"] = programs[side]
+                turns[side].append(one_turn(sources[side], megabytes))
+    os.environ["OTTLA"] = programs[0]
+    for name in turns[0][0]:
+        rates = [[megabytes / turn[name] for turn in side[1:]] for side in turns]
+        ours, theirs = (f"{statistics.median(side):.0f} MB/s ({' '.join(f'{rate:.0f}' for rate in side)})" for side in rates)
+        say(f"{name}, {megabytes} MB: {ours} against {theirs}; ratio {statistics.median(rates[0]) / statistics.median(rates[1]):.2f}")
+
+
 def lane() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--megabytes", type=int, nargs="+", default=[1000, 10_000])
+    parser.add_argument("--megabytes", type=int, nargs="+")
     parser.add_argument("--only", nargs="+", choices=["folder", "bucket", "adopt"], default=["folder", "bucket", "adopt"])
     parser.add_argument("--partitions", type=int, default=4)
     parser.add_argument("--no-comparison", dest="compares", action="store_false", help="leave out the plain copies and MirrorMaker 2")
+    parser.add_argument("--against", metavar="BINARY", help="compare with another build of Ottla, and with nothing else")
+    parser.add_argument("--repeats", type=int, default=5, help="the turns of each build")
     options = parser.parse_args()
     use_dist_binary()
-    for megabytes in options.megabytes:
+    if options.against:
+        for megabytes in options.megabytes or [400]:
+            side_by_side(options.against, megabytes, options.partitions, options.repeats)
+        return
+    for megabytes in options.megabytes or [1000, 10_000]:
         if "folder" in options.only:
             with Cluster(1) as cluster:
                 fill(cluster, megabytes, options.partitions)
