@@ -34,10 +34,11 @@ def program() -> str:
 
 
 class Minio:
-    """A server as a context. Its data lies in `folder`, and survives `stop` and `start`. With an authority, it serves HTTPS."""
+    """A server as a context. Its data lies in `folder`, and survives `stop` and `start`. With an authority, it serves HTTPS.
+    `variables` are further settings of MinIO."""
 
-    def __init__(self, folder: str, authority: Authority | None = None) -> None:
-        self.authority = authority
+    def __init__(self, folder: str, authority: Authority | None = None, variables: dict[str, str] | None = None) -> None:
+        self.authority, self.variables = authority, variables or {}
         self.folder = Path(folder, "minio")
         self.address = f"127.0.0.1:{free_ports(1)[0]}"
         self.endpoint = f"{'https' if authority else 'http'}://{self.address}"
@@ -56,7 +57,7 @@ class Minio:
     def start(self) -> None:
         self.folder.mkdir(parents=True, exist_ok=True)
         variables = {"PATH": os.environ["PATH"], "HOME": str(self.folder), "MINIO_UPDATE": "off", "MINIO_BROWSER": "off",
-                     "MINIO_ROOT_USER": self.access_key, "MINIO_ROOT_PASSWORD": self.secret_key}
+                     "MINIO_ROOT_USER": self.access_key, "MINIO_ROOT_PASSWORD": self.secret_key, **self.variables}
         command = ["setpriv", "--pdeathsig", "KILL", program(), "server", "--quiet", "--address", self.address, str(self.folder / "data")]
         if self.authority:
             pem, _ = self.authority.issue("minio.pem", "minio")
@@ -86,6 +87,12 @@ class Minio:
         kept = {name: value for name, value in os.environ.items() if not re.search("^AWS_|_PROXY$", name.upper())}
         return kept | {"AWS_ENDPOINT_URL": self.endpoint, "AWS_ACCESS_KEY_ID": self.access_key, "AWS_SECRET_ACCESS_KEY": self.secret_key}
 
+    def forget_keys(self) -> None:
+        """Takes all keys out of this process's variables, so that only settings count."""
+        variables = {name: value for name, value in self.environment().items() if not name.startswith("AWS_")}
+        os.environ.clear()
+        os.environ.update(variables)
+
     def names(self, prefix: str = "") -> list[str]:
         """The objects whose names begin with `prefix`, ascending."""
         names: list[str] = []
@@ -105,17 +112,27 @@ class Minio:
     def delete(self, name: str) -> None:
         self.call("DELETE", name)
 
-    def call(self, method: str, name: str, body: bytes = b"", query: str = "") -> bytes:
-        status, answer = self.request(method, quote(f"/{self.bucket}/{name}"), body, query)
+    def temporary_keys(self) -> list[str]:
+        """A new key, its secret and its session token."""
+        form = {"content-type": "application/x-www-form-urlencoded"}
+        _, answer = self.request("POST", "/", b"Action=AssumeRole&Version=2011-06-15&DurationSeconds=900", more=form, service="sts")
+        keys = re.findall("<(?:AccessKeyId|SecretAccessKey|SessionToken)>(.*?)<", answer.decode())
+        expect(keys, f"MinIO gives no temporary keys: {answer[:300]!r}")
+        return keys
+
+    def call(self, method: str, name: str, body: bytes = b"", query: str = "", more: dict[str, str] | None = None) -> bytes:
+        status, answer = self.request(method, quote(f"/{self.bucket}/{name}"), body, query, more=more)
         expect(status in (http.HTTPStatus.OK, http.HTTPStatus.NO_CONTENT), f"MinIO answers {method} {name} with {status}: {answer[:300]!r}")
         return answer
 
-    def request(self, method: str, path: str, body: bytes = b"", query: str = "") -> tuple[int, bytes]:
-        """One request with AWS's signature of version 4. The names in `query` must ascend."""
+    def request(self, method: str, path: str, body: bytes = b"", query: str = "", *, more: dict[str, str] | None = None,
+                service: str = "s3") -> tuple[int, bytes]:
+        """One request with AWS's signature of version 4, and with `more` headers. The names in `query` must ascend."""
         now = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
-        headers = {"host": self.address, "x-amz-content-sha256": "UNSIGNED-PAYLOAD", "x-amz-date": now}
-        signed, scope = ";".join(headers), f"{now[:8]}/{REGION}/s3/aws4_request"
-        canonical = "\n".join([method, path, query, *(f"{name}:{value}" for name, value in headers.items()), "", signed, "UNSIGNED-PAYLOAD"])
+        payload = "UNSIGNED-PAYLOAD" if service == "s3" else hashlib.sha256(body).hexdigest()
+        headers = dict(sorted({"host": self.address, "x-amz-content-sha256": payload, "x-amz-date": now, **(more or {})}.items()))
+        signed, scope = ";".join(headers), f"{now[:8]}/{REGION}/{service}/aws4_request"
+        canonical = "\n".join([method, path, query, *(f"{name}:{value}" for name, value in headers.items()), "", signed, payload])
         key = f"AWS4{self.secret_key}".encode()
         for part in [*scope.split("/"), f"AWS4-HMAC-SHA256\n{now}\n{scope}\n{hashlib.sha256(canonical.encode()).hexdigest()}"]:
             key = hmac.digest(key, part.encode(), "sha256")

@@ -24,6 +24,10 @@ class SqlServer:
             self.process = subprocess.Popen(command + self.options, stdin=subprocess.DEVNULL, stdout=log, stderr=log, preexec_fn=with_parent())
         wait_for(lambda: f"the SQL server:\n{self.log.read_text()}", lambda: self.accepts("SHOW STREAMS;"))
 
+    def stop(self) -> None:
+        self.process.terminate()
+        self.process.wait(120)
+
     def kill(self) -> None:
         self.process.kill()
         self.process.wait()

@@ -7,7 +7,6 @@
 - No log, answer, page or data folder has a key, also after the server has refused one.
 """
 import contextlib
-import os
 import re
 import subprocess
 import tempfile
@@ -28,9 +27,7 @@ WRONG_SECRET = "a-secret-that-the-server-refuses"
 
 def tiered_settings(s3: Minio) -> list[str]:
     """The settings of a broker. Takes all keys out of this process's variables, so that only these settings count."""
-    variables = {name: value for name, value in s3.environment().items() if not name.startswith("AWS_")}
-    os.environ.clear()
-    os.environ.update(variables)
+    s3.forget_keys()
     return ["remote.log.storage.system.enable=true", "remote.log.manager.task.interval.ms=500", f"ottla.remote.storage={s3.place('a')}",
             f"ottla.remote.s3.endpoint={s3.endpoint}", f"ottla.remote.s3.access.key.id={s3.access_key}",
             f"ottla.remote.s3.secret.access.key={s3.secret_key}", *(f"ottla.{name}.listener=off" for name in ("registry", "console", "metrics"))]
@@ -183,7 +180,8 @@ def deletes(cluster: Cluster, s3: Minio) -> None:
     for words in ("topic delete-records orders --partition 0 --before 300", f"config set --topic orders retention.bytes={5 * MIB}"):
         ottla(cluster, words)
         wait_for(f"the effect of `{words}`", lambda: all(
-            int(Path(name).name.split("-")[1]) > offset(cluster, "earliest") > 0 for name in s3.names("a/tiered/")[:1] if name.endswith(".log")))
+            int(Path(name).name.split("-")[1]) > offset(cluster, "earliest") > 0
+            for name in [name for name in s3.names("a/tiered/") if name.endswith(".log")][:1]))
     wait_for("retention", lambda: 0 < sum(name.endswith(".log") for name in s3.names("a/tiered/")) * MIB <= 6 * MIB)
     ottla(cluster, "topic delete orders")
     wait_for("a bucket with only the backup", lambda: s3.names() == ["a/backups/orders-0.2/kept.log"])
