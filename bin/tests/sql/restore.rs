@@ -42,6 +42,7 @@ fn no_copy_takes_the_name_of_a_deleted_topic_that_a_query_has_read() {
     let (server, place) = (Server::start(&broker, "first", &[]), broker.folder.join("place").display().to_string());
     server.api.run(TAPS);
     server.api.tap("a", 1);
+    broker.print(&words("topic create other"));
     // The backup knows nothing of the query.
     broker.print(&["backup", "create", "--to", &place]);
     source.print(&["backup", "restore", "--from", &place, "--topic", "taps"]);
@@ -55,6 +56,10 @@ fn no_copy_takes_the_name_of_a_deleted_topic_that_a_query_has_read() {
     let said = broker.sentence(&restore, 1);
     assert!(said.contains(reason), "{said}");
     wait_until("the deletion of the empty copy", || !has_taps());
+    broker.print(&words("topic delete other"));
+    assert!(broker.sentence(&[&restore[..], &["--topic", "other", "--parallel", "1"]].concat(), 1).contains(reason));
+    assert!(!broker.print(&words("topic list")).contains("other"), "a refused restore begins no other topic");
+    wait_until("the deletion of the empty copy", || !has_taps());
     let log = broker.folder.join("adopt.log");
     let mut adopt = broker.command(&["adopt", "--from", &source.address]);
     let following = Process::start(adopt.stderr(std::fs::File::create(&log).unwrap()));
@@ -66,12 +71,20 @@ fn no_copy_takes_the_name_of_a_deleted_topic_that_a_query_has_read() {
     // The query moves to an empty topic of that name, which replaces its positions.
     let topics = broker.print(&words("topic list"));
     let changelog = topics.split_whitespace().find(|word| word.ends_with("-changelog")).unwrap();
-    broker.print(&words("topic create taps --partitions 2"));
+    // That topic is the copy which a killed adoption has left.
+    let id = ottla_client::Client::new(vec![source.address.clone()], Default::default(), std::time::Duration::from_secs(30))
+        .persist(|client| client.topics(Some(&["taps"])))
+        .unwrap()
+        .0[0]
+        .id;
+    let origin = format!("ottla.import=adopt {id} {} id={id}", source.address);
+    broker.print(&["topic", "create", "taps", "--partitions", "2", "--config", &origin]);
     wait_until("two positions at 0", || {
         let values = committed_records(&broker, changelog, 0).into_iter().map(|(.., value)| value);
         let positions = values.rev().filter(|value| value.len() >= 25);
         positions.take(2).filter(|value| value.ends_with(&"\0".repeat(8))).count() == 2
     });
+    assert!(broker.sentence(&words("adopt finish --quiet-ms 0"), 1).contains(reason));
     broker.print(&words("topic delete taps"));
     assert!(broker.sentence(&restore, 1).contains(reason));
     wait_until("the deletion of the empty copy", || !has_taps());

@@ -79,6 +79,7 @@ impl Finish {
         let mut survey = clusters.survey(&self.options.selection).await?;
         survey.require_none_stopped()?;
         clusters.require_level(&survey).await?;
+        clusters.require_no_reader(&survey).await?;
         for Pair { original, copy } in &mut survey.followed {
             clusters.target.align(original, copy).await?;
             copy.partitions = original.partitions;

@@ -71,6 +71,7 @@ impl Follower<'_> {
         self.clusters.target.require_super_user().await?;
         let survey = self.clusters.survey(&self.options.selection).await?;
         self.clusters.require_level(&survey).await?;
+        self.clusters.require_no_reader(&survey).await?;
         if survey.stopped.is_empty() {
             self.options.selection.check("the source", survey.originals())?;
         }
@@ -134,9 +135,13 @@ impl Follower<'_> {
         let (options, replication) = (self.options, self.replication);
         let queries = if survey.new.is_empty() { Queries::default() } else { self.clusters.target.queries().await? };
         let try_create = async |target: &mut Cluster, original: &Topic| -> Result<Topic> {
-            queries.check(&original.name, Some(original.id.as_str()).filter(|id| !locked(&self.renamed).contains(*id)))?;
+            let id = Some(original.id.as_str()).filter(|id| !locked(&self.renamed).contains(*id));
+            queries.check(&original.name, id, &original.id)?;
             let copy = target.create_copy(original, &options.origin_of(original), replication).await?;
-            queries.check_new(target, &copy).await.inspect_err(|_| locked(&self.renamed).extend([original.id.clone()]))?;
+            queries
+                .check_new(target, &copy, &original.id)
+                .await
+                .inspect_err(|_| locked(&self.renamed).extend([original.id.clone()]))?;
             Ok(copy)
         };
         let create = async |target: &mut Cluster, original: &Topic| {

@@ -144,6 +144,16 @@ impl Clusters {
             .await
     }
 
+    /// Fails if a killed command has left a copy with a new id, whose records a SQL query would count twice.
+    pub(super) async fn require_no_reader(&mut self, survey: &Survey) -> Result<()> {
+        let renamed: Vec<&Pair> = survey.followed.iter().filter(|pair| pair.copy.id != pair.original.id).collect();
+        if renamed.is_empty() {
+            return Ok(());
+        }
+        let queries = self.target.queries().await?;
+        renamed.iter().try_for_each(|Pair { original, copy }| queries.check(&copy.name, Some(&copy.id), &original.id))
+    }
+
     /// Fails if a topic is open in Ottla, and lacks records of the source's topic of that name.
     pub(super) async fn require_none_left(&mut self, survey: &Survey) -> Result<()> {
         let others = some_of(survey.taken.iter().filter(|topic| !survey.has_moved(topic)).map(|topic| &topic.name));

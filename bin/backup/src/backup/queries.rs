@@ -6,17 +6,25 @@
 use crate::cluster::Cluster;
 use crate::error::{Result, some_of};
 use crate::topics::{Selection, Topic};
-use ottla_core::protocol::Uuid;
+use ottla_client::TopicPartition;
+use ottla_client::machines::query_keys;
 use ottla_core::record::each_record;
 use std::collections::{BTreeMap, BTreeSet};
 
-const POSITION_PREFIX: &[u8] = b"\xFFp";
 /// The command reads so many bytes of a changelog. The first commit has positions, and a query without state stores little else.
 const CHANGELOG_BYTES: usize = 16 << 20;
 
-/// The id of the topic that each query has read, by the topic's name, the changelog and the partition.
+/// The inputs of each query, by its changelog.
 #[derive(Debug, Default)]
-pub(crate) struct Queries(BTreeMap<(String, String, [u8; 4]), String>);
+pub(crate) struct Queries(BTreeMap<String, Inputs>);
+
+#[derive(Debug, Default)]
+struct Inputs {
+    /// The id of the topic that the query has read last, by the name and the partition. `None` in an unknown format.
+    present: BTreeMap<TopicPartition, Option<String>>,
+    /// The ids of all topics that it has ever read.
+    started: BTreeSet<String>,
+}
 
 impl Cluster {
     /// The queries that can run. One whose changelog is being imported can't. Retries.
@@ -24,7 +32,8 @@ impl Cluster {
         let (own, mut queries) =
             (Selection { topic: vec!["_ottla-sql-*".to_owned()], ..Selection::default() }, Queries::default());
         for topic in self.topics(&own).await?.values().filter(|it| it.name.ends_with("-changelog") && it.import().is_none()) {
-            queries.read(self, topic).await.map_err(|error| format!("the inputs of a SQL query are unknown: {error}"))?;
+            queries.read(self, topic).await.map_err(|error| {
+ format!("the inputs of a SQL query are unknown, so a copy could count twice: {error}; bring that partition back, or drop the query")})?;
         }
         Ok(queries)
     }
@@ -34,17 +43,16 @@ impl Queries {
     async fn read(&mut self, cluster: &mut Cluster, changelog: &Topic) -> Result<()> {
         let Some(at) = changelog.partitions().next() else { return Ok(()) };
         let (extent, mut bytes) = (cluster.retry(async |cluster| cluster.extent(&at).await).await?, 0);
-        let mut batches = cluster.batches(&at, extent);
+        let (mut batches, inputs) = (cluster.batches(&at, extent), self.0.entry(changelog.name.clone()).or_default());
         while let Some(batch) = batches.next().await? {
             each_record(&batch.bytes, &batch.header, |_, record| {
-                let key = record.key.and_then(|key| key.strip_prefix(POSITION_PREFIX)?.split_first_chunk());
-                if let Some((partition, topic)) = key {
-                    let key = (String::from_utf8_lossy(topic).into_owned(), changelog.name.clone(), *partition);
-                    let position = record.value.and_then(|value| value.get(1..)?.split_first_chunk());
+                let key = record.key.unwrap_or_default();
+                inputs.started.extend(query_keys::started_id(key).map(str::to_owned));
+                if let Some(at) = query_keys::partition_of(key) {
                     // Offset 0 counts too: the query may have read an earlier topic of this name.
-                    match position {
-                        Some((id, _)) => self.0.insert(key, Uuid(u128::from_be_bytes(*id)).to_string()),
-                        None => self.0.remove(&key),
+                    match record.value.filter(|value| !value.is_empty()) {
+                        Some(value) => inputs.present.insert(at, query_keys::read_position(value).map(|(id, _)| id.to_string())),
+                        None => inputs.present.remove(&at),
                     };
                 }
                 true
@@ -57,10 +65,22 @@ impl Queries {
         Ok(())
     }
 
+    /// Whether a query reads a topic of this name.
+    pub(crate) fn reads(&self, name: &str) -> bool {
+        self.0.values().any(|inputs| inputs.present.keys().any(|at| at.topic == name))
+    }
+
     /// Fails if a query has read records of a topic with this name and another id. `None` stands for a new id.
-    pub(crate) fn check(&self, name: &str, id: Option<&str>) -> Result<()> {
-        let others = self.0.iter().filter(|((topic, ..), read)| topic == name && Some(read.as_str()) != id);
-        let others = some_of(others.map(|((_, changelog, _), _)| changelog).collect::<BTreeSet<_>>());
+    ///
+    /// If a command was killed before it could delete a refused copy, the query has moved on to that copy. Then only the start in the
+    /// `original` shows the danger.
+    pub(crate) fn check(&self, name: &str, id: Option<&str>, original: &str) -> Result<()> {
+        let has_read_another = |inputs: &Inputs| {
+            let has_left_original = id != Some(original) && inputs.started.contains(original);
+            let mut read = inputs.present.iter().filter(|(at, _)| at.topic == name);
+            read.any(|(_, read)| has_left_original || read.is_none() || read.as_deref() != id)
+        };
+        let others = some_of(self.0.iter().filter(|(_, inputs)| has_read_another(inputs)).map(|(changelog, _)| changelog));
         if others.is_empty() {
             return Ok(());
         }
@@ -72,8 +92,8 @@ impl Queries {
     }
 
     /// Checks a copy that has no records yet, and deletes it if that fails. Only its creation shows which id it gets.
-    pub(crate) async fn check_new(&self, cluster: &mut Cluster, copy: &Topic) -> Result<()> {
-        let outcome = self.check(&copy.name, Some(&copy.id));
+    pub(crate) async fn check_new(&self, cluster: &mut Cluster, copy: &Topic, original: &str) -> Result<()> {
+        let outcome = self.check(&copy.name, Some(&copy.id), original);
         if let Err(error) = &outcome {
             cluster
                 .client

@@ -32,7 +32,7 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
 #[derive(Debug, Args)]
 pub(super) struct Source {
     /// The folder with the backups, or s3://BUCKET/PREFIX.
-    #[arg(long, value_name = "PLACE")]
+    #[arg(long, alias = "to", value_name = "PLACE")]
     from: String,
     #[command(flatten)]
     config: StoreConfig,

@@ -166,16 +166,21 @@ impl Restore {
             .add_acls(&manifest.acls.iter().map(acl_of).collect::<Option<_>>().ok_or("the backup has an ACL of an unknown kind")?)
             .await?;
         cluster.add_settings(&manifest.settings).await?;
-        let prepare = async |cluster: &mut Cluster, topic: &Topic| {
+        let prepare = async |cluster: &mut Cluster, topic: &&Topic| {
             if let Some(copy) = present.get(&topic.name) {
-                queries.check(&copy.name, Some(&copy.id))?;
+                queries.check(&copy.name, Some(&copy.id), &topic.id)?;
                 return cluster.align(topic, copy).await;
             }
             let copy = cluster.create_copy(topic, &origin(topic), self.replication).await?;
-            queries.check_new(cluster, &copy).await?;
+            queries.check_new(cluster, &copy, &topic.id).await?;
             cluster.align(topic, &copy).await
         };
-        self.threads.map(topics, || Cluster::target(&self.reach), prepare).await.map(drop)
+        // A refusal for a query should leave no other topic unfinished.
+        let (read, others): (Vec<&Topic>, Vec<&Topic>) = topics.iter().partition(|topic| queries.reads(&topic.name));
+        for topics in [read, others] {
+            self.threads.map(&topics, || Cluster::target(&self.reach), &prepare).await?;
+        }
+        Ok(())
     }
 
     /// Returns a sentence for each gap, and the topics with a partition that has failed.

@@ -194,9 +194,9 @@ impl Recover {
             None => {
                 let replicas = REPLICAS.min(cluster.retry(Cluster::brokers).await?.len());
                 let (queries, replication) = (cluster.queries().await?, Replication::of(self.replication_factor));
-                queries.check(&topic.name, Some(&topic.id))?;
+                queries.check(&topic.name, Some(&topic.id), &topic.id)?;
                 let copy = cluster.create_copy(&Topic { replicas, ..topic.clone() }, &origin, replication).await?;
-                queries.check_new(cluster, &copy).await.map(|()| copy)?
+                queries.check_new(cluster, &copy, &topic.id).await.map(|()| copy)?
             }
             Some(own) if own.import() == Some(&origin) && own.partitions > topic.partitions => {
                 return Err(format!("an earlier run has created {0} partitions; add --partitions {0}", own.partitions).into());

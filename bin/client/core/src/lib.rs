@@ -32,6 +32,8 @@ mod partitioner;
 mod printable;
 pub mod produce;
 mod producer;
+#[doc(hidden)]
+pub mod query_keys;
 mod reader;
 mod topic_lookup;
 mod topic_partition;

@@ -20,7 +20,7 @@
 
 use crate::interruption::Interruption;
 use ottla_base::protocol::Uuid;
-use ottla_client_core::TopicPartition;
+use ottla_client_core::{TopicPartition, query_keys};
 use ottla_sql_engine::StateRead;
 
 /// The settings with which the host creates a changelog. Small segments let compaction begin early.
@@ -34,10 +34,9 @@ pub const CHANGELOG_CONFIGS: &[(&str, &str)] = &[
 const CHECKPOINT_AGE_MS_MAX: i64 = 43_200_000;
 
 pub(crate) const VERSION: u8 = 1;
-const POSITION_VERSION: u8 = 2;
+const POSITION_VERSION: u8 = query_keys::POSITION_VERSIONS[1];
 pub(crate) const BARRIER_KEY: &[u8] = b"\xFFb";
 pub(crate) const CHECKPOINT_KEY: &[u8] = b"\xFFc";
-const POSITION_PREFIX: &[u8] = b"\xFFp";
 
 /// The changelog of the query with this name.
 pub fn changelog_topic(name: &str) -> String {
@@ -61,7 +60,7 @@ pub(crate) struct Position {
 
 impl Position {
     pub(crate) fn key(at: &TopicPartition) -> Vec<u8> {
-        [POSITION_PREFIX, &at.partition.to_be_bytes(), at.topic.as_bytes()].concat()
+        query_keys::position(at)
     }
 
     pub(crate) fn read(store: &mut dyn StateRead, at: &TopicPartition) -> Result<Option<Position>, Interruption> {
@@ -84,9 +83,7 @@ impl Position {
     }
 
     fn decode(bytes: &[u8]) -> Option<Position> {
-        let [VERSION | POSITION_VERSION, fields @ ..] = bytes else { return None };
-        let (id, offset) = fields.split_first_chunk()?;
-        Some(Position { topic_id: Uuid(u128::from_be_bytes(*id)), offset: i64::from_be_bytes(offset.try_into().ok()?) })
+        query_keys::read_position(bytes).map(|(topic_id, offset)| Position { topic_id, offset })
     }
 }
 

@@ -4,7 +4,7 @@ use crate::changelog::{VERSION, unknown_format};
 use crate::interruption::Interruption;
 use crate::pending::Pending;
 use crate::topics::Topics;
-use ottla_client_core::TopicPartition;
+use ottla_client_core::{TopicPartition, query_keys};
 use ottla_sql_engine::StateRead;
 
 /// A partition of one topic, and not of a later topic with the same name.
@@ -23,7 +23,7 @@ impl<'a> Origin<'a> {
 
     /// Has the offset at which the query began to read.
     pub(crate) fn start(&self) -> OffsetKey {
-        self.key(b's', &[])
+        self.key(query_keys::START, &[])
     }
 
     /// Has the offset of the last dead letter that brought this record, or `i64::MAX` after the record has counted.
@@ -37,7 +37,7 @@ impl<'a> Origin<'a> {
     }
 
     fn key(&self, kind: u8, end: &[u8]) -> OffsetKey {
-        OffsetKey([&[0xFF, kind][..], &self.at.partition.to_be_bytes(), self.topic_id.as_bytes(), end].concat())
+        OffsetKey(query_keys::of_origin(kind, self.at.partition, &self.topic_id, end))
     }
 }
 
