@@ -101,7 +101,9 @@ impl Store {
 
     fn write(&self, name: &str, parts: Vec<Bytes>, mode: PutMode) -> Result<(), StoreError> {
         let payload = parts.into_iter().collect();
-        self.run(name, async |path| self.0.objects.put_opts(&path, payload, mode.into()).await.map(drop))?;
+        // A write can't miss its object. The 404 is about something else, such as the key of the encryption.
+        let explain = |error| if is_missing(&error) { Error::Generic { store: "S3", source: Box::new(error) } } else { error };
+        self.run(name, async |path| self.0.objects.put_opts(&path, payload, mode.into()).await.map(drop).map_err(explain))?;
         self.on_disk(|root| self.0.folders.sync_written(root, name))
     }
 
