@@ -1,5 +1,7 @@
 //! [`Real`]: the host of a command on a real machine. Each task has a thread, which a request to a broker or a store blocks.
 
+#![expect(clippy::disallowed_types, clippy::disallowed_methods, clippy::disallowed_macros, reason = "this file does the I/O")]
+
 use crate::error::Result;
 use crate::host::{Host, Machine, Objects, Opening, Outcome, Stored, Task, Wait};
 use crate::parallel::locked;

@@ -225,7 +225,7 @@ mod tests {
             manifest.topics[0].topic.partitions = 2;
             manifest.groups.get_mut("billing").unwrap().is_share = is_share;
             manifest.owner = owner.map(str::to_owned);
-            manifest.begin_new_partitions();
+            crate::real::run(async { manifest.begin_new_partitions() });
             Vec::from_iter(manifest.groups["billing"].places().map(|(_, offset)| offset))
         };
         assert_eq!(offsets_after(true, None), [6, 0]);
