@@ -4,7 +4,7 @@
 
 use ottla_core::broker::RemoteMetrics;
 use ottla_core::input::Input;
-use ottla_core::limits::{REMOTE_LOADS_MAX, REMOTE_SWEEPS_MAX, REMOTE_UPLOADS_MAX, REMOTE_WRITES_MAX};
+use ottla_core::limits::{REMOTE_CHECK_READS_MAX, REMOTE_LOADS_MAX, REMOTE_SWEEPS_MAX, REMOTE_UPLOADS_MAX, REMOTE_WRITES_MAX};
 use ottla_core::remote::{StoreAction, StoreDone, StoreOp, StoreResult};
 use ottla_net::{Inbox, RemoteStore};
 use ottla_store::{Store, StoreError, StoreSettings};
@@ -41,7 +41,7 @@ impl StoreThreads {
         let pool = |name, count| start_pool(name, count, &store, &inbox);
         let queues = [
             pool("remote-write", REMOTE_WRITES_MAX)?,
-            pool("remote-read", REMOTE_LOADS_MAX + REMOTE_UPLOADS_MAX)?,
+            pool("remote-read", REMOTE_LOADS_MAX + REMOTE_UPLOADS_MAX + REMOTE_CHECK_READS_MAX)?,
             pool("remote-sweep", REMOTE_SWEEPS_MAX)?,
         ];
         Ok(StoreThreads { inbox, queues: Some(queues) })
@@ -95,6 +95,11 @@ impl LazyStore {
         };
         match action {
             StoreAction::Put(parts) => store.put(name, parts).map(|()| StoreResult::Done),
+            // No object is empty, so the broker only asks whether it exists.
+            StoreAction::Get(0) => match store.length(name) {
+                Err(StoreError::Missing(_)) => Ok(StoreResult::Missing),
+                found => found.map(|_| StoreResult::object(bytes::Bytes::new())),
+            },
             StoreAction::Get(length) => match store.get_with_checksum(name, length.into()) {
                 Err(StoreError::Missing(_)) => Ok(StoreResult::Missing),
                 Err(StoreError::Damaged(_)) => Ok(StoreResult::object(bytes::Bytes::new())),

@@ -192,6 +192,10 @@ pub const REMOTE_UPLOADS_MAX: usize = 4;
 pub const REMOTE_WRITES_MAX: usize = 8;
 /// Open reads of the remote store. Further objects wait in a queue, and no other work waits behind them.
 pub const REMOTE_LOADS_MAX: usize = 12;
+/// Open reads that check whether the remote store has a segment. Each has at most one object in memory.
+pub const REMOTE_CHECK_READS_MAX: usize = 8;
+/// Missing or damaged remote objects that a broker lists, and ranges of remote records that a partition can have given up.
+pub const REMOTE_FLAWS_MAX: usize = 1_000;
 /// Open listings and deletions of the remote store.
 pub const REMOTE_SWEEPS_MAX: usize = 4;
 /// Bytes of the remote objects that a broker keeps in memory for its consumers. At the bound, consumers take turns.

@@ -10,7 +10,8 @@
 //! place          topic  partition  position  bytes  offset  offset_end  is_lost  is_offline  path
 //! ```
 //!
-//! The documentation of a place is its refusal.
+//! The documentation of a place is its refusal. The path of an object of tiered storage begins with `remote:`. If such a place is not
+//! lost, a replica's store has not shown the segment, and the refusal says which.
 
 use super::describe_configs::BROKER;
 use crate::protocol::Text;
@@ -21,6 +22,7 @@ use core::ops::Range;
 use core::str::FromStr;
 
 const KEY: &str = "ottla.damage";
+pub(crate) const REMOTE_PATH: &str = "remote:";
 
 /// A topic and the number of one of its partitions.
 pub type PartitionName = (String, i32);
@@ -127,6 +129,12 @@ impl DamagedPlace {
     #[must_use]
     pub fn is_same(&self, other: &DamagedPlace) -> bool {
         (self.position, &self.offsets, &self.path) == (other.position, &other.offsets, &other.path)
+    }
+
+    /// Whether it is an object of tiered storage.
+    #[must_use]
+    pub fn is_remote(&self) -> bool {
+        self.path.starts_with(REMOTE_PATH)
     }
 
     /// Its offsets in words.

@@ -6,7 +6,7 @@ use crate::api::damage::{DamageOrder, DamageReport, DamagedPlace, PartitionName}
 use crate::api::describe_configs::BROKER;
 use crate::controller::Refusal;
 use crate::disk::Folder;
-use crate::ids::LogId;
+use crate::ids::{LogId, Offset};
 use crate::limits::HOLES_PER_LOG_MAX;
 use crate::protocol::ErrorCode;
 use crate::protocol::messages::describe_configs::{DescribeConfigsResponse, response::Results};
@@ -81,7 +81,16 @@ impl Broker {
             DamageOrder::Scrub => {
                 audit("scrub all files".to_owned())?;
                 self.scrub_now();
+                self.local.partitions.remote().cache().clear();
                 Ok(self.damage_report(None, folders))
+            }
+            DamageOrder::GiveUp(seen) if seen.is_remote() => {
+                let found = self.remote_places().find(|(_, place)| place.is_same(seen));
+                if let Some((log_id, place)) = found {
+                    audit(format!("give up {} in {}", place.records(), place.path))?;
+                    self.give_up_remote(now, log_id, Offset(place.offsets.start));
+                }
+                Ok(self.damage_report(Some(&seen.partition), folders))
             }
             DamageOrder::GiveUp(seen) => {
                 let is_meant = |it: &Damage| it.positions.start == seen.position && self.damaged_place(it, folders).is_same(seen);
@@ -99,7 +108,9 @@ impl Broker {
     fn damage_report(&self, only: Option<&PartitionName>, folders: &[Folder]) -> DamageReport {
         let is_wanted = |log_id: &LogId| only.is_none_or(|only| *only == self.partition_name(*log_id));
         let logs: SortedSet<LogId> = self.local.replicas.damaged_logs().filter(is_wanted).collect();
-        let (totals, mut damage) = (self.healing_totals(), self.damage().filter(|it| logs.contains(&it.log_id)));
+        let (totals, damage) = (self.healing_totals(), self.damage().filter(|it| logs.contains(&it.log_id)));
+        let remote = self.remote_places().filter(|(log_id, _)| is_wanted(log_id)).map(|(_, place)| place);
+        let mut places = damage.map(|it| self.damaged_place(&it, folders)).chain(remote);
         let pass = totals.scrubbing.or(totals.scrubbed).unwrap_or_default();
         DamageReport {
             pass: pass.number,
@@ -109,8 +120,8 @@ impl Broker {
             found: totals.found,
             bytes_repaired: totals.bytes_repaired,
             replicas: logs.iter().map(|log_id| self.partition_name(*log_id)).collect(),
-            places: damage.by_ref().take(HOLES_PER_LOG_MAX).map(|it| self.damaged_place(&it, folders)).collect(),
-            left_out: damage.count() as u64,
+            places: places.by_ref().take(HOLES_PER_LOG_MAX).collect(),
+            left_out: places.count() as u64,
         }
     }
 

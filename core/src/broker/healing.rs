@@ -29,6 +29,7 @@ impl Broker {
     /// Sets the pace of the scrubber.
     pub fn set_scrub_rules(&mut self, rules: ScrubRules) {
         self.local.replicas.set_scrub_rules(rules);
+        self.set_remote_scrub_rules(rules);
     }
 
     /// Reads all files now, as fast as the disk allows. Returns the number of that pass.

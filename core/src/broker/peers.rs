@@ -4,6 +4,7 @@
 //! replication code handles them first.
 
 use super::Broker;
+use super::tiering::STORE_MESSAGE;
 use crate::ids::BrokerId;
 use crate::output::Outputs;
 use crate::raft::MessageKind;
@@ -19,6 +20,7 @@ impl Broker {
         self.local.leaders.doubt(now.monotonic, peer);
         self.farewells.forget(peer);
         self.ask_to_compact(peer);
+        self.doubt_store_of(peer);
         if let Some(all) = self.local.leaders.full(self.config.broker) {
             self.local.replicas.send(peer, MessageKind::Leaders, all);
         }
@@ -43,6 +45,7 @@ impl Broker {
                 Some(MessageKind::Sizes) => self.sizes_message(message.body),
                 Some(MessageKind::UncleanElections) => self.unclean_message(now, message.body),
                 Some(MessageKind::Offline) => self.local.offline.merge(now.monotonic, from, message.body),
+                None if message.kind == STORE_MESSAGE => self.store_message(now, from, &message.body),
                 // Raft has taken its own; others are of a later version, and nothing here depends on them.
                 Some(
                     MessageKind::Copy

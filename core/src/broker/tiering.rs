@@ -1,19 +1,26 @@
 //! Runs tiered storage for the partitions that this broker leads, and passes the store's answers to those that wait for them.
 //!
-//! The leader uploads a complete segment, and then commits an entry that names it. Only that entry lets replicas delete their local
-//! copies, and only a later entry lets the leader delete the objects. So no answer of the store changes a partition by itself.
+//! The leader uploads a complete segment, and then commits an entry that names it. The replicas delete their local copies only after
+//! that entry, and after they have shown that their own stores have the objects. Only a later entry lets the leader delete the objects.
 //! This state has only the work in progress, within bounds for the whole broker. A restart may forget all of it.
 //!
 //! Source: KIP-405 and KIP-950. `core/decisions/2026-12-29-the-partitions-log-lists-its-remote-segments.md` has the differences.
 
+mod checking;
 mod copying;
 mod expiry;
+mod flaws;
 mod loading;
+mod message;
 mod report;
+mod signs;
 mod sweeping;
 #[cfg(test)]
 mod tests;
+mod verdicts;
+mod witnesses;
 
+pub(super) use message::STORE_MESSAGE;
 pub use report::RemoteMetrics;
 
 use super::Broker;
@@ -24,7 +31,7 @@ use crate::log::{RemoteCommand, SegmentId};
 use crate::output::{Output, Outputs};
 use crate::partition::Partition;
 use crate::raft::RaftGroup;
-use crate::remote::{ObjectKey, StoreAction, StoreDone, StoreOp, partition_folder};
+use crate::remote::{CheckRead, ObjectKey, StoreAction, StoreDone, StoreOp, partition_folder};
 use crate::sorted::SortedMap;
 use crate::time::{Instant, Now};
 
@@ -42,6 +49,13 @@ pub(super) struct Tiering {
     number: u64,
     copies: copying::Copies,
     sweeps: sweeping::Sweeps,
+    checks: checking::Checks,
+    /// The tiered partitions that this broker leads, or led at the last look.
+    watches: SortedMap<LogId, witnesses::Watch>,
+    /// The last command of the controller when the broker last looked for new replicas.
+    audited_metadata: Option<Index>,
+    flaws: flaws::Flaws,
+    signs: signs::Signs,
     /// The ListOffsets requests that wait for an object, with their deadlines.
     lookups: SortedMap<u64, Instant>,
     health: report::Health,
@@ -54,6 +68,12 @@ enum Purpose {
     /// Reads an earlier index before this upload.
     Probe(SegmentId, ObjectKey),
     Load(ObjectKey),
+    /// A read of the check with this number.
+    Check(u64, CheckRead),
+    /// Writes the broker's sign of life.
+    Sign,
+    /// Deletes it.
+    Unsign,
     /// The folder of a partition, or that of the cluster for the controller's log.
     List(LogId),
     /// A folder within that one.
@@ -93,9 +113,14 @@ impl Broker {
             let led: Vec<LogId> =
                 tiered.map(|partition| partition.log_id).filter(|log_id| self.served(*log_id).is_some()).collect();
             led.iter().for_each(|log_id| self.expire_tiered(now, *log_id));
+            self.plan_inquiries(now, &led);
+            self.review_flaws();
             self.plan_sweeps(&led);
             self.tiering.copies.plan(&led);
         }
+        self.audit_after_metadata(now);
+        self.scrub_store(now);
+        self.renew_sign(now, out);
         self.sweep(now, out);
     }
 
@@ -103,6 +128,9 @@ impl Broker {
     pub(super) fn tell_store(&mut self, now: Now, out: &mut Outputs) {
         if self.tiering.copies.has_work() {
             self.copy_segments(now, out);
+        }
+        if self.tiering.checks.has_news {
+            self.read_for_checks(now, out);
         }
         if self.local.partitions.remote().cache().has_news {
             self.load_objects(now, out);
@@ -115,6 +143,9 @@ impl Broker {
         match purpose {
             Purpose::Copy(log_id, segment, name, action) => self.object_written(now, (log_id, segment), (name, action), &result),
             Purpose::Load(key) => self.object_loaded(now, key, result, out),
+            Purpose::Check(number, read) => self.check_answered(now, number, read, &result),
+            Purpose::Sign => {}
+            Purpose::Unsign => self.sign_deleted(&result),
             Purpose::List(log_id) => self.folders_listed(now, log_id, result, out),
             Purpose::Probe(segment, key) => self.place_probed(now, segment, key, &result),
             Purpose::Delete(log_id) => self.folder_deleted(now, log_id, &result, out),

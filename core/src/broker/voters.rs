@@ -62,8 +62,9 @@ impl Broker {
         let in_sync_min = partition.filter(|_| self.config.upkeep.shrinks).map(|partition| {
             usize::try_from(partition.settings().min_insync_replicas).ok().filter(|_| !is_reckless).unwrap_or(1)
         });
-        let goal =
-            Goal { origin: &assignment.origin, target: &assignment.target, in_sync_min, lag_ms_max, connected: &self.peers_up };
+        let held = if is_moving { self.target_until_vouched(raft, &assignment) } else { None };
+        let target = held.as_ref().unwrap_or(&assignment.target);
+        let goal = Goal { origin: &assignment.origin, target, in_sync_min, lag_ms_max, connected: &self.peers_up };
         // After the stop of a voter, too few may be left to take the vote of a replica that is dead already.
         let is_urgent = raft.members().voters().any(|voter| self.farewells.is_stopping(now, voter))
             && 2 * self.staying_voters(now, raft) < raft.members().voters().count()

@@ -62,7 +62,7 @@ pub use internal_topics::{CONSUMER_OFFSETS, TRANSACTION_STATE, auto_created_topi
 #[doc(hidden)]
 pub use internal_topics::{replicas_setting, topics_with_default_factor};
 #[doc(hidden)]
-pub use ottla_base::levels::LETTER_USER_LEVEL;
+pub use ottla_base::levels::{LETTER_USER_LEVEL, REMOTE_CHECK_LEVEL};
 pub use ottla_base::levels::{ACCESS_LEVEL, HEALING_LEVEL, JOURNAL_LEVEL, LEVEL_FEATURE, LEVEL_MAX, REMOTE_LEVEL, SHARE_LEVEL};
 pub use output::{ClusterChange, ControllerOutput};
 #[doc(hidden)]

@@ -9,18 +9,23 @@
 //! entry    'R', version u8 = 1, and then   0, index of the metadata u64, segment    Add
 //!                                          1, offset i64                            Start
 //!                                          2, offset i64                            Clear
+//!                                          3, offset i64                            Forget, from level 6 on
+//!                                          4, first and end offset i64              GiveUp, from level 6 on
 //! list     version u8 = 1, last applied entry u64, index of the metadata u64, start i64, segments up to the end
+//!          version u8 = 2 after a GiveUp: before the segments, the number of ranges u32, and first and end offset i64 of each
 //! ```
 //!
 //! All numbers are little-endian. An entry is the payload of a private batch of the kind *command*.
 
 use crate::ids::{Index, LeaderEpoch, Offset, Term};
-use crate::limits::REMOTE_SEGMENTS_MAX;
+use crate::limits::{REMOTE_FLAWS_MAX, REMOTE_SEGMENTS_MAX};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use core::ops::Range;
 
 /// Marks an entry, and the list among the sections of the producer state.
 pub(super) const TAG: u8 = b'R';
 const VERSION: u8 = 1;
+const VERSION_WITH_LOSS: u8 = 2;
 
 /// Identifies one attempt to upload a segment. No two attempts share an object.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -57,6 +62,10 @@ pub enum RemoteCommand {
     Start(Offset),
     /// The topic has left tiered storage. The local log begins at this offset.
     Clear(Offset),
+    /// The segments from this offset on are to be uploaded again. The local log still has their records.
+    Forget(Offset),
+    /// The operator has given up the remote records from the first offset to before the second.
+    GiveUp(Offset, Offset),
 }
 
 /// The remote segments of one partition.
@@ -73,11 +82,13 @@ pub struct RemoteLog {
     pub start: Offset,
     #[doc(hidden)]
     pub segments: Vec<RemoteSegment>,
+    /// The offsets whose objects the operator has given up, ascending and apart.
+    pub(crate) given_up: Vec<Range<Offset>>,
 }
 
 impl RemoteLog {
     pub(crate) const EMPTY: &RemoteLog =
-        &RemoteLog { applied: Index(0), metadata: Index(0), start: Offset(0), segments: Vec::new() };
+        &RemoteLog { applied: Index(0), metadata: Index(0), start: Offset(0), segments: Vec::new(), given_up: Vec::new() };
 
     /// The first offset that consumers can read from the store. `None` without segments.
     #[must_use]
@@ -118,6 +129,29 @@ impl RemoteLog {
         self.after(offset).first().is_some_and(|segment| segment.id.base <= offset)
     }
 
+    /// The range that the operator has given up with this offset.
+    #[doc(hidden)]
+    pub fn given_up_at(&self, offset: Offset) -> Option<&Range<Offset>> {
+        self.given_up.get(self.given_up.partition_point(|lost| lost.end <= offset)).filter(|lost| lost.start <= offset)
+    }
+
+    /// Whether the operator has given up all of these offsets that are not deleted.
+    #[doc(hidden)]
+    pub fn is_given_up(&self, offsets: &Range<Offset>) -> bool {
+        self.given_up_at(offsets.start.max(self.start)).is_some_and(|lost| offsets.end <= lost.end)
+    }
+
+    /// The first offset after `offset` at which such a range begins, or else the end of the list.
+    #[doc(hidden)]
+    pub fn next_given_up(&self, offset: Offset) -> Offset {
+        self.given_up.iter().map(|lost| lost.start).find(|first| *first > offset).unwrap_or(self.end())
+    }
+
+    #[doc(hidden)]
+    pub fn may_give_up(&self) -> bool {
+        self.given_up.len() < REMOTE_FLAWS_MAX
+    }
+
     /// The segments that end after `offset`.
     #[doc(hidden)]
     pub fn after(&self, offset: Offset) -> &[RemoteSegment] {
@@ -155,7 +189,18 @@ impl RemoteLog {
                 self.segments.retain(|segment| segment.end > offset);
             }
             RemoteCommand::Clear(offset) => (self.start, self.segments) = (self.start.max(offset), Vec::new()),
+            RemoteCommand::Forget(offset) => self.segments.retain(|segment| segment.id.base < offset),
+            RemoteCommand::GiveUp(mut first, mut end) if first < end && self.may_give_up() => {
+                let from = self.given_up.partition_point(|lost| lost.end < first);
+                for lost in self.given_up.drain(from..self.given_up.partition_point(|lost| lost.start <= end)) {
+                    (first, end) = (first.min(lost.start), end.max(lost.end));
+                }
+                self.given_up.insert(from, first..end);
+            }
+            RemoteCommand::GiveUp(..) => {}
         }
+        let listed = self.start..self.end();
+        self.given_up.retain(|lost| listed.start < lost.end && lost.start < listed.end);
     }
 
     /// The start after retention. The oldest segments go while they are older than `ms` (-1: no limit), or fit into `excess_bytes`.
@@ -178,18 +223,27 @@ impl RemoteLog {
     }
 
     pub(crate) fn encode(&self) -> Bytes {
-        let mut out = BytesMut::from(&[VERSION][..]);
+        let mut out = BytesMut::from(&[if self.given_up.is_empty() { VERSION } else { VERSION_WITH_LOSS }][..]);
         out.put_u64_le(self.applied.0);
         out.put_u64_le(self.metadata.0);
         out.put_i64_le(self.start.0);
+        if !self.given_up.is_empty() {
+            out.put_u32_le(u32::try_from(self.given_up.len()).expect("the ranges have a limit"));
+            self.given_up.iter().flat_map(|lost| [lost.start, lost.end]).for_each(|offset| out.put_i64_le(offset.0));
+        }
         self.segments.iter().for_each(|segment| segment.encode(&mut out));
         out.freeze()
     }
 
     pub(crate) fn decode(mut input: &[u8]) -> Option<RemoteLog> {
-        input.try_get_u8().ok().filter(|version| *version == VERSION)?;
+        let version = input.try_get_u8().ok().filter(|version| [VERSION, VERSION_WITH_LOSS].contains(version))?;
         let (applied, metadata) = (Index(input.try_get_u64_le().ok()?), Index(input.try_get_u64_le().ok()?));
-        let mut log = RemoteLog { applied, metadata, start: take_offset(&mut input)?, segments: Vec::new() };
+        let mut log = RemoteLog { applied, metadata, start: take_offset(&mut input)?, ..RemoteLog::EMPTY.clone() };
+        for _ in 0..if version == VERSION { 0 } else { input.try_get_u32_le().ok()? } {
+            let lost = take_offset(&mut input)?..take_offset(&mut input)?;
+            let is_next = log.given_up.last().is_none_or(|last| last.end < lost.start);
+            log.given_up.push(Some(lost).filter(|lost| is_next && !lost.is_empty() && log.may_give_up())?);
+        }
         while !input.is_empty() {
             let segment = RemoteSegment::decode(&mut input).filter(|segment| segment.end > log.end() && !log.is_full())?;
             log.segments.push(segment);
@@ -216,6 +270,15 @@ impl RemoteCommand {
                 out.put_u8(2);
                 out.put_i64_le(offset.0);
             }
+            RemoteCommand::Forget(offset) => {
+                out.put_u8(3);
+                out.put_i64_le(offset.0);
+            }
+            RemoteCommand::GiveUp(first, end) => {
+                out.put_u8(4);
+                out.put_i64_le(first.0);
+                out.put_i64_le(end.0);
+            }
         }
         out.freeze()
     }
@@ -230,12 +293,19 @@ impl RemoteCommand {
             }
             1 => take_offset(input).map(RemoteCommand::Start),
             2 => take_offset(input).map(RemoteCommand::Clear),
-            3.. => None,
+            3 => take_offset(input).map(RemoteCommand::Forget),
+            4 => Some(RemoteCommand::GiveUp(take_offset(input)?, take_offset(input)?)),
+            5.. => None,
         }
     }
 }
 
 impl RemoteSegment {
+    #[doc(hidden)]
+    pub fn offsets(&self) -> Range<Offset> {
+        self.id.base..self.end
+    }
+
     fn encode(&self, out: &mut BytesMut) {
         out.put_i64_le(self.id.base.0);
         out.put_i64_le(self.end.0);

@@ -388,6 +388,12 @@ impl Replicas {
         self.outbox.other(to, kind.number(), body);
     }
 
+    /// The same for a kind that the released [`MessageKind`] lacks.
+    #[doc(hidden)]
+    pub fn send_numbered(&mut self, to: BrokerId, kind: u8, body: Bytes) {
+        self.outbox.other(to, kind, body);
+    }
+
     /// Reads a file for a client. [`Replicas::disk_done`] returns the bytes with the same `token`.
     ///
     /// Consumers' reads go through this engine because it also deletes files. Retention, a truncation or a snapshot can remove a

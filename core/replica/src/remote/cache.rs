@@ -10,7 +10,7 @@
 use super::index::{ObjectRow, RemoteIndex};
 use super::layout::{INDEX, segment_folder};
 use super::upload::whole_batches;
-use super::{StoreResult, Unread};
+use super::{Finding, StoreResult, Unread};
 use crate::ids::{LogId, Offset};
 use crate::limits::{REMOTE_CACHE_BYTES_MAX, REMOTE_LOADS_MAX, REMOTE_OBJECTS_CACHED_MAX};
 use crate::log::{RemoteSegment, SegmentId};
@@ -19,6 +19,7 @@ use crate::protocol::ErrorCode;
 use crate::sorted::SortedMap;
 use crate::time::Instant;
 use bytes::Bytes;
+use core::ops::Range;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -137,20 +138,20 @@ impl Cache {
         self.queue.pop_front()
     }
 
-    /// Takes the store's answer. The error says "missing" or "damaged".
+    /// Takes the store's answer, and returns the state of the object.
     #[doc(hidden)]
-    pub fn loaded(&mut self, now: Instant, key: ObjectKey, result: StoreResult, mutant: Mutant) -> Result<(), &'static str> {
+    pub fn loaded(&mut self, now: Instant, key: ObjectKey, result: StoreResult, mutant: Mutant) -> Finding {
         let failed = |error| State::Failed(error, now.plus_ms(RETRY_MS));
         let (state, verdict) = match result {
             StoreResult::Object(bytes, checksum) => match key.check(bytes, checksum, mutant) {
-                Some(content) => (State::Ready(Arc::new(content)), Ok(())),
-                None => (failed(ErrorCode::CorruptMessage), Err("damaged")),
+                Some(content) => (State::Ready(Arc::new(content)), Finding::Good),
+                None => (failed(ErrorCode::CorruptMessage), Finding::Damaged),
             },
             // Clients try again, because a newer leader may have deleted the segment by retention.
-            StoreResult::Missing => (failed(ErrorCode::KafkaStorageError), Err("missing")),
-            StoreResult::Failed(_) if mutant.is(Mutant::FailedLoadNeverRetried) => (State::Loading, Ok(())),
+            StoreResult::Missing => (failed(ErrorCode::KafkaStorageError), Finding::Missing),
+            StoreResult::Failed(_) if mutant.is(Mutant::FailedLoadNeverRetried) => (State::Loading, Finding::Unknown),
             StoreResult::Failed(_) | StoreResult::Done | StoreResult::Folders(_) => {
-                (failed(ErrorCode::KafkaStorageError), Ok(()))
+                (failed(ErrorCode::KafkaStorageError), Finding::Unknown)
             }
         };
         self.entries.insert(key, Entry { state, used: now, is_consumed: false });
@@ -168,6 +169,12 @@ impl Cache {
         });
         self.queue.retain(|key| self.entries.contains_key(key));
         self.has_news = !self.queue.is_empty();
+    }
+
+    /// Drops all objects, so that the next readers meet the store as it is now.
+    #[doc(hidden)]
+    pub fn clear(&mut self) {
+        self.entries.retain(|_, entry| matches!(entry.state, State::Queued | State::Loading));
     }
 
     /// Size of the objects in memory and on their way there.
@@ -232,8 +239,18 @@ impl ObjectKey {
         format!("{}/{}", segment_folder(self.segment), self.offsets.map_or_else(|| INDEX.to_string(), row))
     }
 
+    /// The offsets of its batches. `None` for an index.
+    #[doc(hidden)]
+    pub fn offsets(&self) -> Option<Range<Offset>> {
+        self.offsets.map(|(base, end)| base..end)
+    }
+
+    pub(super) fn is_of(&self, bytes: &[u8], checksum: u64) -> bool {
+        bytes.len() as u64 == u64::from(self.length) && checksum == self.checksum
+    }
+
     fn check(&self, bytes: Bytes, checksum: u64, mutant: Mutant) -> Option<Content> {
-        let is_same = bytes.len() as u64 == u64::from(self.length) && checksum == self.checksum;
+        let is_same = self.is_of(&bytes, checksum);
         let Some((_, end)) = self.offsets else { return is_same.then(|| RemoteIndex::decode(&bytes))?.map(Content::Index) };
         if !is_same && !mutant.is(Mutant::ObjectNotChecked) {
             return None;

@@ -15,15 +15,18 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 
 const VERSION: u8 = 1;
 
+/// The index of one segment.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub(super) struct RemoteIndex {
+#[doc(hidden)]
+pub struct RemoteIndex {
     pub objects: Vec<ObjectRow>,
     pub aborted: Vec<AbortedTransaction>,
 }
 
 /// One object with whole batches.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) struct ObjectRow {
+#[doc(hidden)]
+pub struct ObjectRow {
     pub base: Offset,
     pub end: Offset,
     /// -1 for none.
@@ -65,7 +68,8 @@ impl RemoteIndex {
         out.freeze()
     }
 
-    pub(super) fn decode(bytes: &[u8]) -> Option<RemoteIndex> {
+    #[doc(hidden)]
+    pub fn decode(bytes: &[u8]) -> Option<RemoteIndex> {
         let (input, mut index) = (&mut bytes.strip_prefix(&[VERSION])?, RemoteIndex::default());
         for _ in 0..input.try_get_u32_le().ok()? {
             index.objects.push(ObjectRow {

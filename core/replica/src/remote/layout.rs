@@ -6,6 +6,7 @@
 //!         <base offset, 20 digits>-<term>-<nonce, 16 hex digits>/                        one remote segment
 //!             <base offset, 20 digits>-<end offset, 20 digits>-<checksum, 16 hex digits>.log
 //!             index
+//!     alive/<broker id>/sign                                                             a sign of life
 //! ```
 //!
 //! The `.log` objects are the *segment objects* of `bin/store/src/layout.rs`, which backups use too. A broker names nothing outside
@@ -22,6 +23,35 @@ pub(super) const INDEX: &str = "index";
 #[must_use]
 pub fn cluster_folder(birth: ClusterBirth) -> String {
     format!("tiered/{:016x}", birth.0)
+}
+
+/// The folder with the signs of life of a cluster's brokers.
+#[doc(hidden)]
+pub fn signs_folder(birth: ClusterBirth) -> String {
+    format!("{}/alive", cluster_folder(birth))
+}
+
+/// A broker's sign of life: one line with its two numbers. A reader ignores further words.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[doc(hidden)]
+pub struct Sign {
+    /// Milliseconds until the next sign.
+    pub period_ms: u64,
+    /// The broker's clock.
+    pub time_ms: i64,
+}
+
+impl Sign {
+    #[doc(hidden)]
+    pub fn encode(self) -> Bytes {
+        format!("{} {}\n", self.period_ms, self.time_ms).into()
+    }
+
+    #[doc(hidden)]
+    pub fn decode(bytes: &[u8]) -> Option<Sign> {
+        let mut words = str::from_utf8(bytes).ok()?.split_ascii_whitespace();
+        Some(Sign { period_ms: words.next()?.parse().ok()?, time_ms: words.next()?.parse().ok()? })
+    }
 }
 
 /// The folder of a partition. Its label `<topic>-<partition>` is for people only, and is cut to fit the name of a file.

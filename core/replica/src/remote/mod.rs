@@ -8,9 +8,11 @@
 //! | `store` | the operations that the broker asks of its host, and their results |
 //! | `layout`, `index` | the names of objects; the index of a remote segment |
 //! | `upload` | cuts a range of a log into objects |
+//! | `check` | finds out whether a store has the objects of a segment |
 //! | `cache`, `reader` | keeps checked objects in memory; finds records in them |
 
 mod cache;
+mod check;
 mod index;
 mod layout;
 mod reader;
@@ -21,9 +23,13 @@ mod upload;
 
 #[doc(hidden)]
 pub use cache::ObjectKey;
-pub use layout::{cluster_folder, partition_folder, segment_folders};
 #[doc(hidden)]
-pub use layout::{log_of_folder, segment_of_folder};
+pub use check::{CheckRead, Finding, Scope, SegmentCheck};
+#[doc(hidden)]
+pub use index::{ObjectRow, RemoteIndex};
+#[doc(hidden)]
+pub use layout::{Sign, log_of_folder, segment_of_folder, signs_folder};
+pub use layout::{cluster_folder, partition_folder, segment_folders};
 #[doc(hidden)]
 pub use reader::{RemoteReader, RemoteRecords, Tier, Unread};
 pub use store::{StoreAction, StoreDone, StoreOp, StoreResult};

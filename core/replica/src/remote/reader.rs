@@ -8,6 +8,7 @@ use super::index::{ObjectRow, RemoteIndex};
 use crate::ids::{LogId, Offset};
 use crate::log::{AbortedTransaction, RecordRun, RemoteLog, RemoteSegment};
 use crate::protocol::ErrorCode;
+use crate::record::{BatchHeader, filler, shown_filler};
 use crate::time::Instant;
 use core::cell::{RefCell, RefMut};
 
@@ -62,6 +63,9 @@ impl RemoteReader {
         if tier.log.first_offset().is_some_and(|first| first <= from) && !tier.log.covers(from) {
             return Err(Unread::Failed(ErrorCode::CorruptMessage));
         }
+        if let Some(records) = in_place_of_lost(tier.log, from) {
+            return Ok(records);
+        }
         let (segment, row) = match self.find(now, tier, from, i64::MIN) {
             Err(Unread::Passed) if tier.log.gap_or_end(from) < tier.log.end() => Err(Unread::Failed(ErrorCode::CorruptMessage)),
             found => found,
@@ -87,12 +91,20 @@ impl RemoteReader {
                 self.with_index(now, tier, segment, |index| index.after(from).iter().map(|row| row.max_timestamp).max())?;
             time = tier.log.after(segment.end).iter().map(|later| later.max_timestamp).chain(here).fold(time, i64::max);
         }
-        self.read_at_time(now, tier, from, time)
+        match self.read_at_time(now, tier, from, time) {
+            // The newest record may be given up.
+            Err(Unread::Passed) if !tier.log.given_up.is_empty() => Ok(self.take(now, tier, (segment, row), from, u32::MAX)?.run),
+            read => read,
+        }
     }
 
     fn find<'a>(&self, now: Instant, tier: Tier<'a>, from: Offset, time: i64) -> Result<(&'a RemoteSegment, ObjectRow), Unread> {
-        for segment in tier.log.until_gap(from).filter(|segment| segment.max_timestamp >= time) {
-            let first = |index: &RemoteIndex| index.after(from).iter().find(|row| row.max_timestamp >= time).copied();
+        let is_wanted =
+            |max_timestamp: i64, base: Offset, end| max_timestamp >= time && !tier.log.is_given_up(&(base.max(from)..end));
+        for segment in tier.log.until_gap(from).filter(|segment| is_wanted(segment.max_timestamp, segment.id.base, segment.end)) {
+            let first = |index: &RemoteIndex| {
+                index.after(from).iter().find(|row| is_wanted(row.max_timestamp, row.base, row.end)).copied()
+            };
             if let Some(row) = self.with_index(now, tier, segment, first)? {
                 return Ok((segment, row));
             }
@@ -136,14 +148,22 @@ impl RemoteReader {
 
     fn read_ahead(&self, now: Instant, tier: Tier<'_>, from: Offset) -> Option<()> {
         let (mut cache, mut left) = (self.cache(), READ_AHEAD_OBJECTS);
-        for segment in tier.log.after(from).iter().take(READ_AHEAD_OBJECTS) {
+        for segment in tier.log.after(from).iter().take(READ_AHEAD_OBJECTS).filter(|it| !tier.log.is_given_up(&it.offsets())) {
             let content = cache.get_ahead(now, ObjectKey::of_index(tier.log_id, segment))?;
             let Ok(Content::Index(index)) = content.as_deref() else { continue };
-            for row in index.after(from) {
+            for row in index.after(from).iter().filter(|row| !tier.log.is_given_up(&(row.base..row.end))) {
                 left = left.checked_sub(1)?;
                 drop(cache.get_ahead(now, ObjectKey::of_batches(tier.log_id, segment, row))?);
             }
         }
         Some(())
     }
+}
+
+/// An empty batch from `from` on, if the operator has given up that record. Consumers skip it, as after a compaction.
+fn in_place_of_lost(log: &RemoteLog, from: Offset) -> Option<RemoteRecords> {
+    let (lost, segment) = (log.given_up_at(from)?, log.after(from).first()?);
+    let end = lost.end.min(segment.end).min(Offset(from.0.saturating_add(i32::MAX.into())));
+    let batch = shown_filler(&filler(from..end, segment.epoch_first, BatchHeader::SIZE)?)?;
+    Some(RemoteRecords { run: RecordRun { bytes: batch.len(), slices: vec![batch] }, aborted: Vec::new() })
 }

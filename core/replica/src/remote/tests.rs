@@ -36,6 +36,8 @@ fn entries_and_the_list_keep_their_bytes() {
         (add(1, 2), format!("520100 0b00000000000000 {SEGMENT}")),
         (RemoteCommand::Start(Offset(1)), "520101 0100000000000000".into()),
         (RemoteCommand::Clear(Offset(1)), "520102 0100000000000000".into()),
+        (RemoteCommand::Forget(Offset(1)), "520103 0100000000000000".into()),
+        (RemoteCommand::GiveUp(Offset(1), Offset(2)), "520104 0100000000000000 0200000000000000".into()),
     ] {
         let bytes = command.encode();
         assert_bytes(&bytes, &hex);
@@ -51,6 +53,19 @@ fn entries_and_the_list_keep_their_bytes() {
         &format!("52 5d000000 01 0c00000000000000 0b00000000000000 0000000000000000 {SEGMENT}"),
     );
     assert_eq!(decode_producers(bytes, rules), Some(table));
+}
+
+#[test]
+fn ranges_that_are_given_up_merge_are_stored_and_end_with_their_records() {
+    let (mut log, lose) = (RemoteLog::EMPTY.clone(), |first, end| RemoteCommand::GiveUp(Offset(first), Offset(end)));
+    let commands = [add(0, 20), lose(8, 9), lose(2, 3), lose(12, 14), lose(3, 4), lose(7, 13)];
+    (1..).zip(commands).for_each(|(index, command)| log.apply(Index(index), command));
+    assert_eq!(log.given_up, [Offset(2)..Offset(4), Offset(7)..Offset(14)]);
+    let ranges = "02000000 0200000000000000 0400000000000000 0700000000000000 0e00000000000000";
+    assert_bytes(&log.encode()[..61], &format!("02 0600000000000000 0b00000000000000 0000000000000000 {ranges}"));
+    assert_eq!(RemoteLog::decode(&log.encode()).as_ref(), Some(&log));
+    log.apply(Index(7), RemoteCommand::Start(Offset(14)));
+    assert_eq!(log.encode()[0], 1);
 }
 
 #[test]
@@ -111,7 +126,7 @@ fn an_object_makes_room_only_after_its_reader_is_done_or_gone() {
     keys.iter().for_each(|key| drop(cache.get(NOW, *key)));
     let load = |cache: &mut Cache, now| {
         let key = cache.next_load(now)?;
-        cache.loaded(now, key, StoreResult::object(batch.clone()), Mutant::None).ok().map(|()| key)
+        (cache.loaded(now, key, StoreResult::object(batch.clone()), Mutant::None) == Finding::Good).then_some(key)
     };
     assert_eq!([load(&mut cache, NOW), load(&mut cache, NOW)], [Some(keys[0]), None]);
     cache.release(keys[0]);

@@ -70,6 +70,10 @@ impl Copies {
         running.or_else(|| self.proposed.get(&log_id).map(|(id, _)| *id))
     }
 
+    pub(super) fn abandon(&mut self, log_id: LogId) {
+        self.running.remove(&log_id);
+    }
+
     fn attempt(&mut self, log_id: LogId, id: SegmentId) -> Option<&mut Attempt> {
         self.running.get_mut(&log_id).filter(|attempt| attempt.upload.segment.id == id)
     }
@@ -121,7 +125,8 @@ impl Broker {
     }
 
     fn begin_upload(&self, now: Now, log_id: LogId, reach: Reach) -> Option<Attempt> {
-        let (partition, raft) = self.served(log_id).filter(|_| self.tiering.copies.pending(log_id).is_none())?;
+        let (partition, raft) =
+            self.served(log_id).filter(|_| self.tiering.copies.pending(log_id).is_none() && !self.is_forgetting(log_id))?;
         let (log, remote, mutant) = (raft.log(), partition.remote().log, self.config.mutant);
         let settings = self.tier_settings(partition).filter(|settings| settings.is_copied() && !remote.is_full())?;
         // The index must know the outcome of each transaction in the segment.
@@ -162,9 +167,10 @@ impl Broker {
             return None;
         }
         // The segments take turns, so that one lost index stops no partition.
-        let earlier = &partition.remote().log.segments;
-        if let Some(turn) = usize::from(segment.id.nonce.to_le_bytes()[0]).checked_rem(earlier.len()) {
-            let key = ObjectKey::of_index(log_id, &earlier[earlier.len() - 1 - turn]);
+        let remote = partition.remote().log;
+        let earlier = remote.segments.iter().rev().filter(|earlier| !remote.is_given_up(&earlier.offsets()));
+        if let Some(earlier) = earlier.cycle().nth(segment.id.nonce.to_le_bytes()[0].into()) {
+            let key = ObjectKey::of_index(log_id, earlier);
             let name = format!("{}/{}", attempt.folder, key.name());
             self.tiering.issue(now, Purpose::Probe(segment.id, key), name, StoreAction::Get(key.length), out);
             attempt.is_probing = true;

@@ -1,7 +1,8 @@
 //! Retention for a tiered partition, which has two starts: that of all its records, and that of the local log.
 //!
 //! `retention.ms` and `retention.bytes` move both starts, and `local.retention.*` moves only the second. While a topic is copied,
-//! neither passes the committed remote segments. So no record goes because the store is away.
+//! neither passes the committed remote segments. So no record goes because the store is away. Local retention also waits until the
+//! replicas have seen the objects in their stores: see `witnesses`.
 //!
 //! Source: Kafka `RemoteLogManager.cleanupExpiredRemoteLogSegments`, `UnifiedLog.deletableSegments`.
 
@@ -52,7 +53,13 @@ impl Broker {
             uploaded,
             mutant,
         );
-        let local = local.filter(|_| settings.is_copied()).unwrap_or(log.log_start()).max(start);
+        let (wanted, present) = (local.filter(|_| settings.is_copied() && !self.is_forgetting(log_id)), log.log_start());
+        let proven = match wanted {
+            Some(wanted) if !mutant.is(Mutant::LocalDeletedBeforeUpload) => Some(self.proven_until(now, log_id, wanted)),
+            Some(_) | None => wanted,
+        };
+        let Some((_, raft)) = self.served(log_id) else { return };
+        let local = proven.unwrap_or(present).max(present).max(start);
         let local = raft.is_start_news(local).then_some(Proposal::LogStart(local));
         let proposals: Vec<Proposal> =
             command.map(|command| Proposal::Command(command.encode())).into_iter().chain(local).collect();

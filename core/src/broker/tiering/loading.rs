@@ -5,7 +5,7 @@ use crate::broker::parking::Parked;
 use crate::broker::work::Work;
 use crate::limits::{REMOTE_CACHE_BYTES_MAX, REMOTE_OBJECT_BYTES_TARGET};
 use crate::output::Outputs;
-use crate::remote::{ObjectKey, StoreAction, StoreResult};
+use crate::remote::{CheckRead, ObjectKey, StoreAction, StoreResult};
 use crate::time::Now;
 
 impl Broker {
@@ -24,21 +24,14 @@ impl Broker {
                     out,
                 );
             } else {
-                let _ = cache.loaded(now.monotonic, key, StoreResult::Missing, self.config.mutant);
+                cache.loaded(now.monotonic, key, StoreResult::Missing, self.config.mutant);
             }
         }
     }
 
     pub(super) fn object_loaded(&mut self, now: Now, key: ObjectKey, result: StoreResult, out: &mut Outputs) {
-        let verdict = self.local.partitions.remote().cache().loaded(now.monotonic, key, result, self.config.mutant);
-        // Retention may have deleted the segment during the read.
-        let is_listed = self.served(key.log_id).is_some_and(|(partition, _)| partition.remote().log.has(key.segment));
-        if let (Err(fault), Some(folder), true) = (verdict, self.remote_folder(key.log_id), is_listed) {
-            let name = key.name();
-            let line =
-                format!("the remote object {folder}/{name} is {fault}: consumers can't read its records until you put it back");
-            self.tiering.health.note_damage(now, line, &mut self.notices);
-        }
+        let finding = self.local.partitions.remote().cache().loaded(now.monotonic, key, result, self.config.mutant);
+        self.note_object(now, CheckRead { key, length: key.length }, finding);
         self.wake(key.log_id);
         self.resume_lookups(now, out);
     }

@@ -15,7 +15,7 @@ const NAMED_MAX: usize = 100;
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
 pub struct RemoteMetrics {
-    /// Whether the store fails or does not answer.
+    /// Whether the store fails or does not answer, or a replica does not see the objects in its own.
     pub is_failing: bool,
     /// Bytes written to the store.
     pub copy_bytes: u64,
@@ -58,9 +58,11 @@ pub(super) struct Health {
 enum Kind {
     Write,
     Read,
+    Check,
+    Sign,
     List,
     Delete,
-    /// An upload can't begin.
+    /// An upload can't begin, or local retention waits for a broker.
     Stall,
 }
 
@@ -70,6 +72,8 @@ impl Health {
             Purpose::Copy(..) => (Kind::Write, &mut self.totals.copy_errors),
             Purpose::Probe(..) => (Kind::Read, &mut self.totals.copy_errors),
             Purpose::Load(_) => (Kind::Read, &mut self.totals.fetch_errors),
+            Purpose::Check(..) => (Kind::Check, &mut self.totals.fetch_errors),
+            Purpose::Sign | Purpose::Unsign => (Kind::Sign, &mut self.totals.copy_errors),
             Purpose::List(_) => (Kind::List, &mut self.totals.delete_errors),
             Purpose::Delete(_) => (Kind::Delete, &mut self.totals.delete_errors),
         };
@@ -108,7 +112,7 @@ impl Health {
         self.warn_once(now, line, notices);
     }
 
-    fn warn_once(&mut self, now: Now, line: String, notices: &mut Notices) {
+    pub(super) fn warn_once(&mut self, now: Now, line: String, notices: &mut Notices) {
         self.named.retain(|_, until| now.monotonic < *until);
         if self.named.len() < NAMED_MAX && !self.named.contains_key(&line) {
             self.named.insert(line.clone(), now.monotonic.plus_ms(PATIENCE_MS));
@@ -136,6 +140,7 @@ impl Broker {
         for (partition, raft) in tiered.filter_map(|partition| self.served(partition.log_id)) {
             let (log, remote) = (raft.log(), partition.remote().log);
             metrics.remote_bytes = metrics.remote_bytes.saturating_add(remote.bytes());
+            metrics.is_failing |= self.doubt(partition.log_id).is_some();
             metrics.remote_segments += remote.segments.len() as u64;
             metrics.partitions_full += u64::from(remote.is_full());
             if self.tier_settings(partition).is_some_and(|settings| settings.is_copied()) {

@@ -1,5 +1,7 @@
 //! Tests what clients see of tiered storage, on one broker with a store in memory.
 
+mod flaws;
+
 use crate::api::fetch::tests::from;
 use crate::api::produce::tests::to;
 use crate::broker::RaftSettings;
@@ -28,6 +30,8 @@ const TIERED: [(&str, &str); 2] = [("remote.storage.enable", "true"), ("local.re
 struct World {
     rig: Rig,
     objects: SortedMap<String, Bytes>,
+    /// The signs of life that the broker has written since it deleted the last one.
+    signs: usize,
     is_away: bool,
     refuses_deletions: bool,
 }
@@ -37,7 +41,7 @@ impl World {
     fn new(partitions: i32) -> World {
         let mut rig = Rig::with_raft(&BROKER, RaftSettings { segment_bytes_cap: 9_800, ..RaftSettings::default() });
         rig.topic("t", partitions, &TIERED);
-        World { rig, objects: SortedMap::new(), is_away: false, refuses_deletions: false }
+        World { rig, objects: SortedMap::new(), signs: 0, is_away: false, refuses_deletions: false }
     }
 
     /// Offsets 0 to 11 are remote, and 12 is local.
@@ -60,6 +64,8 @@ impl World {
             let (folder, mut result) = (format!("{name}/"), StoreResult::Done);
             match action {
                 _ if self.is_away => result = StoreResult::Failed("away".into()),
+                StoreAction::Put(_) if name.ends_with("/alive/1/sign") => self.signs += 1,
+                StoreAction::Delete if name.ends_with("/alive/1") => self.signs = 0,
                 StoreAction::Put(parts) => _ = self.objects.insert(name, parts.concat().into()),
                 StoreAction::Get(_) => {
                     result = self.objects.get(&name).cloned().map_or(StoreResult::Missing, StoreResult::object)
