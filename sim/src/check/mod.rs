@@ -23,6 +23,7 @@
 //! - A full disk harms only writes to it: `room`.
 //! - Conditional appends, and the ids and states of schema registries: `schemas`.
 
+pub(crate) mod apart;
 pub(crate) mod atomicity;
 pub(crate) mod breach;
 mod claims;

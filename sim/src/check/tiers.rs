@@ -2,11 +2,13 @@
 //!
 //! - `remote-lost`: the store has every object of a committed segment, until a later entry drops the segment.
 //! - `local-early`: a replica deletes only records that are in a committed remote segment, or that are deleted altogether.
+//! - `local-unshared`: a partition with several replicas deletes no segment whose objects only one broker's store has.
 //! - `remote-foreign`: a broker names nothing outside the folder of its cluster, where backups lie.
 //! - After the faults, the store comes to have no other objects.
 //!
 //! The clients' checks judge the records that come back from the store.
 
+use super::apart::Apart;
 use super::breach::{Breach, breach};
 use crate::store::{SimStore, is_within};
 use crate::views::LogSeen;
@@ -21,6 +23,7 @@ use ottla_core::sorted::{SortedMap, SortedSet};
 pub(crate) struct Tiers {
     /// The topics with tiered storage, except those that may lose their only replica.
     pub(crate) topics: SortedSet<String>,
+    pub(crate) apart: Apart,
     logs: SortedMap<LogId, Option<Tier>>,
     /// The revisions of the cluster's topics whose deletions `logs` has.
     revisions: SortedSet<(LogId, usize)>,
@@ -33,13 +36,21 @@ struct Tier {
     list: Option<RemoteLog>,
     /// The folders of the list's segments, by their whole names.
     segments: Vec<String>,
+    /// The greatest start of a local log.
+    local_start: Offset,
+    /// Whether the partition has ever had only one replica.
+    was_alone: bool,
     is_deleted: bool,
 }
 
 impl Tiers {
     /// Takes a replica's state after a round. Returns the number of new remote segments.
     pub(crate) fn look(&mut self, broker: &Broker, view: &LogSeen, store: &SimStore) -> Result<u64, Breach> {
-        let Some(tier) = self.tier(broker, view.log_id).filter(|tier| !tier.is_deleted) else { return Ok(0) };
+        self.learn(broker, view.log_id);
+        let Some(tier) = self.logs.get_mut(&view.log_id).and_then(Option::as_mut).filter(|tier| !tier.is_deleted) else {
+            return Ok(0);
+        };
+        tier.was_alone |= broker.members(view.log_id).is_some_and(|members| members.list.len() == 1);
         let mut added = 0;
         if view.commit > tier.commit {
             tier.commit = view.commit;
@@ -52,6 +63,7 @@ impl Tiers {
                 tier.check_objects(store)?;
             }
         }
+        tier.check_shared(view.log_start, &self.apart)?;
         let end = tier.list.as_ref().map_or(Offset(0), RemoteLog::end);
         if view.log_start <= end {
             return Ok(added);
@@ -63,16 +75,22 @@ impl Tiers {
         breach("local-early", what)
     }
 
-    fn tier(&mut self, broker: &Broker, log_id: LogId) -> Option<&mut Tier> {
-        if !self.logs.contains_key(&log_id) {
-            broker.cluster().partition_of(log_id)?;
+    fn learn(&mut self, broker: &Broker, log_id: LogId) {
+        if !self.logs.contains_key(&log_id) && broker.cluster().partition_of(log_id).is_some() {
             let (topic, number) = broker.partition_name(log_id);
             let folder = partition_folder(broker.cluster().birth(), &format!("{topic}-{number}"), log_id);
-            let tier = Tier { folder, commit: Index(0), list: None, segments: Vec::new(), is_deleted: false };
+            let tier = Tier {
+                folder,
+                commit: Index(0),
+                list: None,
+                segments: Vec::new(),
+                local_start: Offset(0),
+                was_alone: false,
+                is_deleted: false,
+            };
             self.logs.insert(log_id, self.topics.contains(&topic).then_some(tier));
             self.revisions = SortedSet::new();
         }
-        self.logs.get_mut(&log_id)?.as_mut()
     }
 
     /// Stops to judge a log that has lost committed entries with its disk.
@@ -120,6 +138,20 @@ impl Tiers {
 }
 
 impl Tier {
+    /// A replica's log begins at `start`.
+    fn check_shared(&mut self, start: Offset, apart: &Apart) -> Result<(), Breach> {
+        let Some(list) = self.list.as_ref().filter(|_| start > self.local_start && !self.was_alone) else { return Ok(()) };
+        let gone = std::mem::replace(&mut self.local_start, start).max(list.start)..start;
+        let segments = list.segments.iter().zip(&self.segments);
+        let mut left = segments.filter(|(segment, _)| segment.id.base.max(gone.start) < segment.end.min(gone.end));
+        left.find_map(|(_, folder)| apart.private_object(folder)).map_or(Ok(()), |name| {
+            let what = format!(
+                "Replicas delete only what a shared store has, but one starts at {start}, and only one broker has {name}."
+            );
+            breach("local-unshared", what)
+        })
+    }
+
     /// The names of the objects must cover all remote offsets, and each segment must have its index.
     fn check_objects(&self, store: &SimStore) -> Result<(), Breach> {
         let Some((mut next, end)) = self.list.as_ref().and_then(|list| Some((list.first_offset()?.0, list.end().0))) else {

@@ -157,7 +157,7 @@ impl Cluster {
             rack: self.shape.racks.get(node).cloned(),
             seed: draw(self.seed, Stream::Broker, &[n64(node), life]).next(),
             raft: self.shape.raft,
-            settings: self.shape.settings.clone(),
+            settings: self.shape.settings.iter().filter(|(name, _)| name != crate::check::apart::PLACE).cloned().collect(),
             first_producer_epoch: self.shape.first_producer_epoch,
             mutant: self.shape.mutant,
         }
@@ -345,6 +345,7 @@ impl Cluster {
         self.is_buggy = false;
         self.net.calm();
         self.store.calm();
+        self.watch.tiers.apart.merge();
         self.tell(Recorder::healed);
         self.shape.round_us_max = self.shape.round_us_max.min(HEALED_ROUND_US_MAX);
         for node in 0..self.shape.brokers {

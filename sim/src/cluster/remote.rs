@@ -2,10 +2,11 @@
 
 use super::event::Event;
 use super::{Cluster, n64};
+use crate::check::apart::{PLACE, percent_apart};
 use crate::check::tiers::Tiers;
 use crate::store::Fate;
 use ottla_core::input::Input;
-use ottla_core::remote::{StoreAction, StoreDone, StoreOp, StoreResult};
+use ottla_core::remote::{StoreAction, StoreDone, StoreOp, StoreResult, log_of_folder, segment_of_folder};
 
 impl Cluster {
     pub(super) fn submit_to_store(&mut self, node: usize, operation: StoreOp) {
@@ -35,11 +36,29 @@ impl Cluster {
                 self.judge(self.watch.tiers.check_deletion(&operation.name));
             }
         }
-        self.counters.remote_damage += u64::from(fate.damage.is_some());
-        let done = Box::new(StoreDone { id: operation.id, result: self.store.perform(operation, fate.damage) });
+        // Most damage comes after the local copy has gone. The brokers would find earlier damage, and upload the segment again.
+        let damage = fate.damage.filter(|pick| pick % 4 == 0 || !self.has_local_copy(node, &operation.name));
+        self.counters.remote_damage += u64::from(damage.is_some());
+        let hidden = self.hide_in_other_stores(node, life, &operation);
+        let done =
+            Box::new(StoreDone { id: operation.id, result: hidden.unwrap_or_else(|| self.store.perform(operation, damage)) });
         if !fate.fails {
             self.schedule(self.now + fate.answer_us, Event::StoreAnswer { node, life, done });
         }
+    }
+
+    fn hide_in_other_stores(&mut self, node: usize, life: u64, operation: &StoreOp) -> Option<StoreResult> {
+        let (_, value) = self.shape.settings.iter().find(|(name, _)| name == PLACE && self.is_buggy)?;
+        let apart = &mut self.watch.tiers.apart;
+        let place = apart.place(self.seed, percent_apart(value)?, (node, life));
+        apart.intercept(place, operation)
+    }
+
+    fn has_local_copy(&self, node: usize, name: &str) -> bool {
+        let mut parts = name.split('/').skip(2);
+        let (log_id, segment) = (parts.next().and_then(log_of_folder), parts.next().and_then(segment_of_folder));
+        let view = self.nodes[node].views.logs.iter().find(|view| Some(view.log_id) == log_id);
+        view.zip(segment).is_some_and(|(view, segment)| view.log_start <= segment.base)
     }
 
     /// Whether another broker leads the partition of an object by now.

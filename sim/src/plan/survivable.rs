@@ -4,6 +4,7 @@
 //! keeps `sim shrink` from minimizing a failing test into one in which correct brokers would lose records.
 
 use super::SECOND;
+use crate::check::apart::{PLACE, percent_apart};
 use ottla_core::config::{BrokerSettings, broker_setting, check_overrides};
 use ottla_plan::{Fault, FaultKind, OperationKind, Plan, Setting, Topic, time};
 
@@ -106,12 +107,16 @@ pub(super) fn check_timeout(plan: &Plan) -> Result<(), String> {
 }
 
 fn check_configs(plan: &Plan) -> Result<(), String> {
-    for (name, value) in &plan.configs {
+    let mut configs = plan.configs.clone();
+    if let Some(value) = configs.remove(PLACE).filter(|value| percent_apart(value).is_none()) {
+        return Err(format!("`config {PLACE} {value}`: Write `apart:` and a percentage of the brokers' starts."));
+    }
+    for (name, value) in &configs {
         let setting = broker_setting(name).ok_or_else(|| format!("`config {name} {value}`: Brokers have no such setting."))?;
         setting.check(value).map_err(|why| format!("`config {name} {value}`: {why}"))?;
         check_known(name, &BROKER_CONFIGS).map_err(|why| format!("`config {name} {value}`: {why}"))?;
     }
-    BrokerSettings::parse(&plan.configs.clone().into_iter().collect::<Vec<_>>())?;
+    BrokerSettings::parse(&configs.into_iter().collect::<Vec<_>>())?;
     Ok(())
 }
 

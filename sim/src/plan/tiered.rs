@@ -1,5 +1,6 @@
 //! Gives some seeds tiered storage, with a faulty store. Their clients and other faults stay as they are.
 
+use crate::check::apart::PLACE;
 use crate::dice::{Stream, draw};
 use ottla_core::security::SCHEMAS_TOPIC;
 use ottla_plan::{OperationKind, Plan, Setting, Topic};
@@ -45,6 +46,10 @@ pub(super) fn add(plan: &mut Plan) {
         (Setting::StoreDamagePpm, 300_000),
     ] {
         plan.set(rate, dice.below(2) * dice.between(ppm_max / 10, ppm_max));
+    }
+    let mut apart = draw(plan.seed, Stream::Store, &[21]);
+    if apart.chance(1, 5) {
+        plan.configs.insert(PLACE.into(), format!("apart:{}", apart.pick(&[20, 50, 100])));
     }
     // A consumer at the end of a log never needs the store.
     for operation in &mut plan.operations {
