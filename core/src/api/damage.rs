@@ -8,6 +8,7 @@
 //! ottla.damage   pass  pass_ended  bytes_read  bytes_total  found  bytes_repaired  left_out
 //! replica        topic  partition
 //! place          topic  partition  position  bytes  offset  offset_end  is_lost  is_offline  path
+//! full           path of a data folder
 //! ```
 //!
 //! The documentation of a place is its refusal. The path of an object of tiered storage begins with `remote:`. If such a place is not
@@ -22,6 +23,7 @@ use core::ops::Range;
 use core::str::FromStr;
 
 const KEY: &str = "ottla.damage";
+const FULL: &str = "full";
 pub(crate) const REMOTE_PATH: &str = "remote:";
 
 /// A topic and the number of one of its partitions.
@@ -137,6 +139,12 @@ impl DamagedPlace {
         self.path.starts_with(REMOTE_PATH)
     }
 
+    /// Whether the replicas have different whole batches there, and no majority.
+    #[doc(hidden)]
+    pub fn is_tie(&self) -> bool {
+        self.refusal.as_deref() == Some(crate::raft::NO_MAJORITY)
+    }
+
     /// Its offsets in words.
     #[must_use]
     pub fn records(&self) -> String {
@@ -204,4 +212,15 @@ impl DamageReport {
             places: named("place").map(place).collect::<Option<_>>()?,
         })
     }
+}
+
+/// The row for a data folder that takes no records.
+pub(crate) fn full_folder_row(path: &str) -> Configs {
+    Configs { name: FULL.into(), value: Some(path.into()), ..Configs::default() }
+}
+
+/// The data folders that take no records, from the settings of a response.
+#[doc(hidden)]
+pub fn full_folders(rows: &[Configs]) -> impl Iterator<Item = &str> {
+    rows.iter().filter(|row| row.name.as_str() == FULL).filter_map(|row| row.value.as_deref())
 }

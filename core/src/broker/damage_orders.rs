@@ -2,7 +2,7 @@
 
 use super::Broker;
 use crate::api::ReplyTo;
-use crate::api::damage::{DamageOrder, DamageReport, DamagedPlace, PartitionName};
+use crate::api::damage::{DamageOrder, DamageReport, DamagedPlace, PartitionName, full_folder_row};
 use crate::api::describe_configs::BROKER;
 use crate::controller::Refusal;
 use crate::disk::Folder;
@@ -58,7 +58,9 @@ impl Broker {
     ) -> DescribeConfigsResponse {
         let mut result = Results { resource_type: BROKER, ..Results::default() };
         match self.obey(now, reply, order, folders) {
-            Ok(report) => result.configs = report.encode(),
+            Ok(report) => {
+                result.configs = report.encode().into_iter().chain(self.full_folders(folders).map(full_folder_row)).collect()
+            }
             Err(refusal) => (result.error_code, result.error_message) = (refusal.code.code(), Some(refusal.message.into())),
         }
         DescribeConfigsResponse { results: vec![result], ..DescribeConfigsResponse::default() }

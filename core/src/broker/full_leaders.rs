@@ -6,6 +6,7 @@
 //! Source: `core/decisions/2026-12-29-a-full-disk-harms-only-writes-to-it.md`.
 
 use super::Broker;
+use crate::disk::Folder;
 use crate::ids::{BrokerId, LogId};
 use crate::mutant::Mutant;
 use crate::sorted::SortedSet;
@@ -45,6 +46,13 @@ impl Broker {
         for (log_id, to) in moves {
             self.local.replicas.transfer_leadership(log_id, to);
         }
+    }
+
+    /// The paths of the data folders that take no records.
+    pub(super) fn full_folders<'a>(&self, folders: &'a [Folder]) -> impl Iterator<Item = &'a str> {
+        let has_full_log = |folder: &Folder| folder.logs.iter().flatten().any(|log_id| self.local.full_logs.contains(log_id));
+        let full = folders.iter().filter(move |folder| !folder.is_offline && (self.local.is_disk_full || has_full_log(folder)));
+        full.map(|folder| folder.path.as_str())
     }
 
     /// Whether a broker has told the controller that it is full. The leader of a sleeping partition does not hear that.

@@ -50,7 +50,8 @@ impl Broker {
         } else if self.local.replicas.give_up(file, position) {
             Ok(())
         } else {
-            Err("the broker knows of no damaged records there")
+            let listed = self.damage().find(|it| (it.file, it.positions.start) == (file, position));
+            Err(listed.and_then(|it| it.refusal).unwrap_or("the broker knows of no damaged records there"))
         }
     }
 

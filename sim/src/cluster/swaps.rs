@@ -36,7 +36,12 @@ impl Cluster {
         let indexes = |node: usize| self.swappable(node, log_id).iter().filter_map(|piece| piece.index).collect::<Vec<_>>();
         let all = self.holders(log_id).into_iter().map(indexes);
         let common = all.reduce(|common, own| own.into_iter().filter(|index| common.binary_search(index).is_ok()).collect())?;
-        common.get(dice.index(common.len())).copied()
+        // The index of a segment has the CRC of its first batch, so a replica finds a foreign one there alone.
+        let entries = self.swappable(*self.holders(log_id).first()?, log_id);
+        let later = entries.windows(2).filter(|pair| pair[0].file == pair[1].file).filter_map(|pair| pair[1].index);
+        let later: Vec<Index> = later.filter(|index| common.binary_search(index).is_ok()).collect();
+        let choice = if later.is_empty() || dice.chance(1, 5) { common } else { later };
+        choice.get(dice.index(choice.len())).copied()
     }
 
     /// Replaces an entry on one disk.

@@ -4,6 +4,10 @@ use crate::disk::{FileName, Folder};
 use crate::ids::{BrokerId, LogId, Offset};
 use core::ops::Range;
 
+/// The refusal of a place at which replicas have different whole batches.
+#[doc(hidden)]
+pub const NO_MAJORITY: &str = "the replicas have different records there, and no majority of them agrees";
+
 /// A damaged place of a replica.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]

@@ -19,7 +19,7 @@ use crate::mutant::Mutant;
 use crate::output::Outputs;
 use crate::raft::MessageKind;
 use crate::raft::comparison_message::{NAMES_MAX, Question, Subject, Sums};
-use crate::raft::damage::{Damage, HealingNews};
+use crate::raft::damage::{Damage, HealingNews, NO_MAJORITY};
 use crate::raft::repair_message::RepairMessage;
 use crate::random::keyed;
 use crate::sorted::SortedMap;
@@ -36,7 +36,6 @@ const SILENCE_MS: u64 = 30_000;
 const TIE_PAUSE_MS: (u64, u64) = (250, 8_000);
 /// At most so many comparisons wait. The next pass of the scrubber makes up for further ones.
 const TASKS_MAX: usize = 256;
-const TIE: &str = "the replicas have different records here, and no majority of them agrees";
 
 /// Why a replica compares.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -157,7 +156,9 @@ impl Replicas {
     /// The ties, as damage.
     pub(super) fn ties(&self) -> impl Iterator<Item = Damage> {
         let comparing = &self.healing.comparing;
-        comparing.tied_logs().map(|log_id| Damage { refusal: Some(TIE), ..self.describe(log_id, &comparing.ties[&log_id].place) })
+        comparing
+            .tied_logs()
+            .map(|log_id| Damage { refusal: Some(NO_MAJORITY), ..self.describe(log_id, &comparing.ties[&log_id].place) })
     }
 
     /// Whether there are other replicas, and all brokers know the messages.
