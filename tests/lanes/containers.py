@@ -41,7 +41,8 @@ def wait_for(text, fact, seconds=90):
     """Waits until `fact` returns something true, and returns that. `text` may be a function."""
     end = time.monotonic() + seconds
     while not (found := fact()):
-        expect(time.monotonic() < end, f"after {seconds} s, the lane still waits for {text() if callable(text) else text}")
+        if time.monotonic() >= end:
+            raise LaneFailed(f"after {seconds} s, the lane still waits for {text() if callable(text) else text}")
         time.sleep(0.05)
     return found
 
