@@ -53,6 +53,20 @@ lane_backup() {
 # A move from Apache Kafka under kills, with a group and a Streams application; needs Java.
 lane_adopt() { need_binary && with_reason python3 tests/lanes/adopt.py; }
 
+# Accidents around backups, adoptions, tiers and repairs, and the options of buckets, with a real S3 server. Needs root.
+lane_storage() {
+  need_confluent
+  need_binary
+  with_reason "$VENV/bin/python" tests/lanes/storage.py
+}
+
+# A cluster with every feature is backed up, restored and adopted, with kills at each step; needs Java.
+lane_relocation() {
+  need_confluent
+  need_binary
+  with_reason "$VENV/bin/python" tests/lanes/relocation.py
+}
+
 # The same SQL queries on the embedded engine and on Apache Flink, which loses a task manager; needs Java.
 lane_sqlflink() {
   need_binary
