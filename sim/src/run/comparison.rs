@@ -1,8 +1,8 @@
 //! Checks that the scrubbers compare replicas. This phase runs after all other checks, in tests with the setting `end.swap`.
 //!
 //! First all brokers scrub the cluster as the faults have left it, and must see no difference. Then one replica gets a batch of
-//! another partition, and may restart with it. Another replica may get a flipped bit in the same batch. All brokers scrub again.
-//! Until then, clients would get the foreign batch, so this is no fault for the time in which they run.
+//! another partition, and may restart with it. Another replica may get a flipped bit in the same batch, while a third one is slow.
+//! All brokers scrub again. Until then, clients would get the foreign batch, so this is no fault for the time in which they run.
 
 use super::{RECOVERY_US, Run};
 use crate::check::room::replicas;
@@ -43,13 +43,18 @@ impl Run {
         let what = format!("entry {index} of log {log_id} on broker {victim} becomes a batch of another partition");
         self.cluster.trace.fault(self.cluster.now, Some(victim), what);
         self.cluster.swap_entry(victim, log_id, index);
-        if restarts {
-            self.cluster.crash(victim, CrashKind::Kill, Some(1_000));
+        // After a restart, a replica no longer has the batch in memory.
+        for node in restarts.then_some(victim).into_iter().chain(flipped) {
+            self.cluster.crash(node, CrashKind::Kill, Some(1_000));
             let is_back =
-                |run: &Run| replicas(&run.cluster, log_id).any(|(node, raft)| node == victim && raft.leader().is_some());
+                |run: &Run| replicas(&run.cluster, log_id).any(|(other, raft)| other == node && raft.leader().is_some());
             self.wait_until(RECOVERY_US, is_back);
         }
-        flipped.into_iter().for_each(|node| self.cluster.flip_entry(node, log_id, index));
+        if let Some(node) = flipped {
+            self.cluster.flip_entry(node, log_id, index);
+            // The foreign batch may be the first answer for a while, and for longer than a repair waits.
+            self.cluster.pause(others[0], dice.log_between(1_000, 3_000_000));
+        }
         let has_ended = self.scrub_all();
 
         let damage = |run: &Run, node: usize| run.cluster.broker(node)?.damage().find(|it| it.log_id == log_id);
