@@ -3,7 +3,7 @@
 //! The replicas take turns, the leader first, so that the others copy its fillers. An offline replica shows one place at a time. So
 //! the command repeats until no damage is left, and asks again before it gives up records that it has not shown.
 
-use super::{LOOK_EVERY, ONLY_KNOWN, ask, ask_all};
+use super::{LOOK_EVERY, ONLY_KNOWN, ask, ask_all, is_clean};
 use crate::cli::names::TopicName;
 use crate::cli::output::Section;
 use crate::cli::{Failed, Print, Reach, chosen_partitions};
@@ -40,7 +40,7 @@ impl GiveUp {
         let mut has_waited = false;
         loop {
             let reports = ask_all(&mut client, &brokers, &self.list())?;
-            if reports.values().all(|report| report.replicas.is_empty()) {
+            if reports.values().all(is_clean) {
                 break;
             }
             let due = |id: &i32| (*id, reports[id].places.iter().filter(|place| place.is_lost || self.force).collect::<Vec<_>>());
@@ -52,6 +52,12 @@ impl GiveUp {
                     None => refusals.clear(),
                 }
                 moved_at = Instant::now();
+            } else if reports.values().all(|report| report.replicas.is_empty())
+                && let Some(place) =
+                    reports.values().flat_map(|report| &report.places).find(|place| !place.is_lost && !self.force)
+            {
+                let cause = printable(place.refusal.as_deref().unwrap_or_default());
+                return Err(Failed(format!("the remote objects of {name} may still exist. {cause}")));
             } else if moved_at.elapsed() <= client.patience() {
                 if agreed.is_empty() && !std::mem::replace(&mut has_waited, true) {
                     eprintln!(

@@ -6,7 +6,7 @@ mod scrub;
 
 use super::output::{Cell, Report, Section};
 use super::{Failed, Print, Reach};
-use crate::client::{Client, Failure, Link, Security, Target};
+use crate::client::{Client, Failure, Link, Security, Target, printable};
 use ottla_core::api::damage::{DamageOrder, DamageReport, DamagedPlace};
 use ottla_core::protocol::messages::describe_configs::DescribeConfigsResponse;
 use ottla_core::protocol::messages::metadata::MetadataResponse;
@@ -112,7 +112,7 @@ impl Brokers {
         if let Some(id) = offline.first() {
             return Err(Failed(format!("broker {id} is not online or does not exist, so its damage is unknown")));
         }
-        let is_whole = is_remote_whole && reports.values().all(|report| report.replicas.is_empty());
+        let is_whole = is_remote_whole && reports.values().all(is_clean);
         Ok(if is_whole { ExitCode::SUCCESS } else { ExitCode::FAILURE })
     }
 }
@@ -169,14 +169,13 @@ pub(super) fn places(reports: &Reports) -> Section {
         &["broker", "topic", "partition", "state", "offline", "first offset", "last offset", "position", "bytes", "file"];
     let mut section = Section::new("damaged places", COLUMNS);
     for (broker, report) in reports {
-        for DamagedPlace { partition: (topic, partition), path, position, bytes, offsets, is_lost, is_offline, .. } in
-            &report.places
-        {
+        for place in &report.places {
+            let DamagedPlace { partition: (topic, partition), path, position, bytes, offsets, is_offline, .. } = place;
             section.row(vec![
                 (*broker).into(),
                 topic.as_str().into(),
                 (*partition).into(),
-                if *is_lost { "lost" } else { "repairing" }.into(),
+                state(place).into(),
                 (*is_offline).into(),
                 offsets.start.into(),
                 offsets.clone().next_back().into(),
@@ -194,14 +193,27 @@ pub(super) fn places(reports: &Reports) -> Section {
     section
 }
 
-/// The damaged replicas of which the broker knows no place yet.
-fn unplaced(report: &DamageReport) -> impl Iterator<Item = &(String, i32)> {
-    report.replicas.iter().filter(|name| report.left_out == 0 && !report.places.iter().any(|place| place.partition == **name))
+fn state(place: &DamagedPlace) -> &'static str {
+    match (place.is_lost, place.is_remote()) {
+        (true, _) => "lost",
+        (false, true) => "unconfirmed",
+        (false, false) => "repairing",
+    }
 }
 
-/// Whether a broker has damage that no replica can repair.
+fn is_clean(report: &DamageReport) -> bool {
+    report.replicas.is_empty() && report.places.is_empty()
+}
+
+/// The damaged replicas of which the broker knows no place yet.
+fn unplaced(report: &DamageReport) -> impl Iterator<Item = &(String, i32)> {
+    let is_placed = |name: &(String, i32)| report.places.iter().any(|place| place.partition == *name && !place.is_remote());
+    report.replicas.iter().filter(move |name| report.left_out == 0 && !is_placed(name))
+}
+
+/// Whether a broker has damage that no replica can repair, or trouble with remote objects.
 pub(super) fn has_loss(reports: &Reports) -> bool {
-    reports.values().flat_map(|report| &report.places).any(|place| place.is_lost)
+    reports.values().flat_map(|report| &report.places).any(|place| place.is_lost || place.is_remote())
 }
 
 /// Says on standard error what the table leaves out, and what to do.
@@ -209,8 +221,17 @@ pub(super) fn advise(reports: &Reports) {
     for (broker, report) in reports.iter().filter(|(_, report)| report.left_out > 0) {
         eprintln!("Broker {broker} has {} more damaged places.", report.left_out);
     }
-    if has_loss(reports) {
+    let (remote, local): (Vec<_>, Vec<_>) =
+        reports.values().flat_map(|report| &report.places).partition(|place| place.is_remote());
+    if local.iter().any(|place| place.is_lost) {
         eprintln!("No replica has the lost records. Restore their files from a backup, or run `ottla damage give-up`.");
+    }
+    let causes: BTreeSet<_> = remote.iter().filter(|place| !place.is_lost).filter_map(|place| place.refusal.as_deref()).collect();
+    for cause in causes {
+        eprintln!("Partitions with unconfirmed objects keep all their local segments. {}", printable(cause));
+    }
+    if remote.iter().any(|place| place.is_lost) {
+        eprintln!("The lost remote objects are missing or damaged. Put them back, or run `ottla damage give-up`.");
     }
 }
 

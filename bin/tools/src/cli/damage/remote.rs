@@ -24,8 +24,8 @@ const LOAD_WAIT: Duration = Duration::from_secs(10);
 /// The scrub ends after so many damaged ranges.
 const RANGES_MAX: usize = 20;
 const PROGRESS_EVERY: Duration = Duration::from_secs(2);
-pub(super) const ADVICE: &str = "Consumers can't read these remote records. The leader's log names the objects, or says that the store \
-    fails. `ottla tiered verify` checks the objects themselves.";
+pub(super) const ADVICE: &str = "Consumers can't read these remote records. `ottla damage list` names the objects, unless the store \
+    fails. Put them back, or run `ottla damage give-up`.";
 
 /// A leader's answer about one offset.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -25,7 +25,9 @@ pub(super) fn scrub(client: &mut Client, brokers: &[i32], report: &mut Report) -
     if let Some(id) = open.first() {
         return Err(Failed(format!("broker {id} has found new damage in each of {PASSES} passes; test its disk and its memory")));
     }
-    let after = ask_all(client, brokers, &DamageOrder::List(None))?;
+    let mut after = ask_all(client, brokers, &DamageOrder::List(None))?;
+    // The scrub of remote records follows, and an object may be back by then.
+    after.values_mut().for_each(|report| report.places.retain(|place| !(place.is_remote() && place.is_lost)));
     let mut section = Section::new("brokers", &["broker", "bytes checked", "places found", "bytes repaired"]);
     for ((id, now), before) in after.iter().zip(before.values()) {
         let (found, repaired) =
@@ -37,7 +39,7 @@ pub(super) fn scrub(client: &mut Client, brokers: &[i32], report: &mut Report) -
 }
 
 fn is_repairing(report: &DamageReport) -> bool {
-    report.places.iter().any(|place| !place.is_lost) || unplaced(report).next().is_some()
+    report.places.iter().any(|place| !place.is_lost && !place.is_remote()) || unplaced(report).next().is_some()
 }
 
 /// Waits until the passes have ended, and the repairs have ended or stand still.

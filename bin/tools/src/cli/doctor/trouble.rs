@@ -29,7 +29,13 @@ impl Trouble {
     pub fn damage(broker: i32, place: &DamagedPlace) -> Trouble {
         let ((topic, partition), state) = (&place.partition, if place.is_offline { "damaged and offline" } else { "damaged" });
         let wrong = format!("The replica of {topic}-{partition} on broker {broker} is {state}.");
-        if place.is_lost {
+        if place.is_remote() {
+            let remedy = "See `ottla damage list`. Put the object back, or run `ottla damage give-up`.";
+            Trouble::new(
+                format!("The remote store of broker {broker} has lost {} of {topic}-{partition}.", place.records()),
+                remedy,
+            )
+        } else if place.is_lost {
             let remedy = "See `ottla damage list`. Restore the file from a backup, or run `ottla damage give-up`.";
             Trouble::new(format!("{wrong} It has lost {}.", place.records()), remedy)
         } else {
