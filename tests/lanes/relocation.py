@@ -15,6 +15,7 @@ import tempfile
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
+from typing import Any
 
 import backup
 from brokers import Broker, Cluster, free_ports, main, say
@@ -167,7 +168,7 @@ def kill_later_and_later(site: Site, argv: list[str], what: str, first_words: st
         expect(seconds < PATIENCE, f"{what} does not end: {outcome.text}")
 
 
-def back_up(business: Business, first: Cluster) -> tuple[list[tuple[int, ...]], list[dict[str, object]]]:
+def back_up(business: Business, first: Cluster) -> tuple[list[tuple[int, ...]], list[dict[str, Any]]]:
     """Returns the orders that the group had read before the last backup, and all orders."""
     site = business.site
     with business.applications(first, "first") as (java, sql):
@@ -269,7 +270,7 @@ def finish(site: Site, third: Cluster, following: Background) -> None:
     revive(third)
 
 
-def check_queries(cluster: Cluster, orders: list[dict[str, object]]) -> None:
+def check_queries(cluster: Cluster, orders: list[dict[str, Any]]) -> None:
     names = [str(order["value"]) for order in orders]
     wait_for("the queries", lambda: min(len(values(cluster, topic)) for topic in ("copies", "digits")) >= len(names), PATIENCE)
     expect(sorted(json.loads(str(row))["NAME"] for row in values(cluster, "copies")) == sorted(names), "the query has copied other orders")

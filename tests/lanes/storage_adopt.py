@@ -8,7 +8,7 @@ from confluent_kafka import TopicPartition
 from containers import expect, wait_for
 from pipeline import command, tool
 from sql_server import SqlServer
-from storage_site import Background, Outcome, Site, attempt
+from storage_site import Background, Outcome, Site, attempt, if_known
 from topics import SECONDS, commit, committed, consumer, create, entries, expect_values, has_topic, numbered, offset, produce, producer, values
 
 ORDERS = numbered("order", 100)
@@ -33,7 +33,14 @@ class Move:
         return attempt(self.target, f"adopt {line} --from {self.source.bootstrap}")
 
     def finish(self) -> None:
-        wait_for(lambda: self.adopt("finish --quiet-ms 100").text, lambda: self.adopt("finish --quiet-ms 100").code == 0, SECONDS)
+        """The command refuses until all topics have copies, and the source's groups are empty."""
+        refusals: dict[str, None] = {}
+
+        def succeeds() -> bool:
+            done = self.adopt("finish --quiet-ms 100")
+            refusals[done.text] = None
+            return done.code == 0
+        wait_for(lambda: "`adopt finish`, which has said:\n" + "\n".join(refusals), succeeds, SECONDS)
 
 
 def run_queries(cluster: Cluster) -> None:
@@ -53,15 +60,9 @@ def pay(cluster: Cluster, notes: list[str]) -> tuple[int, int]:
     produce(cluster, "payments", [f"a:{json.dumps({'amount': 1, 'note': note})}" for note in notes], "--key-separator :")
 
     def results() -> tuple[int, int] | None:
-        sums, copies = ([json.loads(value) for value in values(cluster, topic)] for topic in ("sums", "copies"))
+        sums, copies = ([json.loads(str(value)) for value in values(cluster, topic)] for topic in ("sums", "copies"))
         return (sums[-1]["TOTAL"], len(copies)) if all(rows and rows[-1]["NOTE"] == notes[-1] for rows in (sums, copies)) else None
     return wait_for("the queries", results, SECONDS)
-
-
-def expect_each_payment_once(cluster: Cluster) -> None:
-    with SqlServer(cluster, settings=QUICK):
-        total, copies = pay(cluster, ["new"])
-    expect((total, copies) == (101, 101), f"101 payments have the sum {total}, and {copies} copies")
 
 
 def adopted_queries_count_each_record_once(site: Site) -> None:
@@ -70,7 +71,9 @@ def adopted_queries_count_each_record_once(site: Site) -> None:
     move.follow()
     move.wait_for_copy("copies")
     move.finish()
-    expect_each_payment_once(move.target)
+    with SqlServer(move.target, settings=QUICK):
+        total, copies = pay(move.target, ["new"])
+    expect((total, copies) == (101, 101), f"101 payments have the sum {total}, and {copies} copies")
 
 
 def a_second_restore_lets_no_query_count_twice(site: Site) -> None:
@@ -80,11 +83,19 @@ def a_second_restore_lets_no_query_count_twice(site: Site) -> None:
     site.backup("restore", new).expect_success("the first restore")
     for topic in json.loads(tool(new, "topic describe --output json"))["topics"]:
         if not topic["topic"].startswith("__"):
-            tool(new, f"topic delete {topic['topic']}")
-    if (second := site.backup("restore", new)).code == 0:
-        expect_each_payment_once(new)
-    else:
-        second.expect_failure("the second restore", "query", "payments")
+            tool(new, f"topic delete {topic['topic']} {if_known('topic delete', '--force')}")
+    site.backup("restore", new).expect_success("the second restore")
+
+    def counts() -> list[int]:
+        return [len(values(new, topic)) for topic in ("sums", "copies")]
+
+    before = counts()
+    with SqlServer(new, settings=QUICK) as sql:
+        def have_stopped() -> bool:
+            return all(any(query in line and "could count twice" in line for line in sql.log.read_text().splitlines() if " ERRO " in line)
+                       for query in ("CTAS_SUMS", "CSAS_COPIES"))
+        wait_for("the queries to stop, or to write", lambda: have_stopped() or counts() != before, SECONDS)
+        expect(counts() == before, f"without a new payment, the queries have gone from {before} to {counts()} results")
 
 
 def adopt_refuses_a_topic_that_a_client_has_created_first(site: Site) -> None:
@@ -184,6 +195,7 @@ def change_during_finish(site: Site, change: str, topic: str, partition: int) ->
     finish.process.send_signal(signal.SIGCONT)
     if (first := finish.end()).code != 0:
         first.expect_failure("`adopt finish`", topic)
+        expect("are open" not in first.text, f"`adopt finish` has noticed the change too late: {first.text}")
         move.follow()
         move.finish()
     expect(entries(move.target, topic) == entries(move.source, topic), f"the late record is missing, and `adopt finish` has said: {first.text}")

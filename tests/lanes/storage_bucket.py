@@ -81,7 +81,7 @@ def the_server_encrypts_with_a_kms_key(site: Site) -> None:
     site.configure_store({"s3.kms.key.id": KMS_KEY})
     expect_encryption(site, "aws:kms")
     site.store["s3.kms.key.id"] = "another-key"
-    site.backup("create --take-over --patience-ms 1000", with_orders(site)).expect_failure("a backup with an unknown key")
+    site.backup("create --take-over --patience-ms 1000", with_orders(site)).expect_failure("a backup with an unknown key", "KeyNotFound")
 
 
 def the_bucket_can_be_a_host_name(site: Site) -> None:

@@ -117,14 +117,16 @@ def replicas_keep_what_their_own_tier_folder_lacks(site: Site) -> None:
     produce(cluster, "orders", HISTORY)
     lost, followers = cluster.brokers[0], cluster.brokers[1:]
 
-    def has_decided(broker: Broker) -> bool:
-        return not any(Path(broker.data).glob(f"orders-0.*/{0:020}.*.log")) or "marker" in log_of(broker)
-    wait_for("the followers to delete a segment, or to say why they don't", lambda: all(map(has_decided, followers)), SECONDS)
+    def have_deleted() -> bool:
+        return not any(any(Path(broker.data).glob(f"orders-0.*/{0:020}.*.log")) for broker in followers)
+
+    wait_for("the last upload", lambda: offset(cluster, "orders", "latest-tiered") >= len(HISTORY) - 1, SECONDS)
+    wait_for("the followers to delete a segment, or to object", lambda: have_deleted() or attempt(cluster, "cluster status").code == 1, SECONDS)
     status = attempt(cluster, "cluster status")
     lost.kill()
     shutil.rmtree(f"{cluster.folder}/store-1")
     expect_values(cluster, "orders", HISTORY)
-    expect(status.code in (0, 1), status.text)
+    status.expect_failure("`cluster status`", "orders", "unconfirmed")
 
 
 def tiered_cluster(site: Site) -> Cluster:
@@ -195,6 +197,7 @@ def a_full_leader_hands_over(site: Site) -> None:
     for group in groups:
         attempt(cluster, f"group reset {group} --topic orders --to-offset 1 --execute").expect_success(f"a commit of {group}")
     expect_values(cluster, "orders", ["before", "after"])
+    attempt(cluster, "cluster status").expect_failure("`cluster status`", volume)
 
 
 def a_record_from_the_future_pins_no_segment(site: Site) -> None:
