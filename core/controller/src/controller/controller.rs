@@ -17,6 +17,8 @@
 
 mod changes;
 
+pub use changes::label;
+
 use super::command::{Command, ListenerEndpoint, Registration, RequestId};
 use super::lead::{Founding, Lead, LeadOutput};
 use super::message::Message;

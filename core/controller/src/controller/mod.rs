@@ -57,13 +57,15 @@ mod topic_name;
 pub use assignment::Assignment;
 pub use command::{Command, ListenerEndpoint, NewPartition, ProposalId, Registration, RequestId};
 pub use config_resource::ConfigResource;
+#[doc(hidden)]
+pub use controller::label as partition_label;
 pub use controller::{Controller, ControllerConfig, ControllerRevision};
 pub use internal_topics::{CONSUMER_OFFSETS, TRANSACTION_STATE, auto_created_topic, is_internal_topic};
 #[doc(hidden)]
 pub use internal_topics::{replicas_setting, topics_with_default_factor};
+pub use ottla_base::levels::{ACCESS_LEVEL, HEALING_LEVEL, JOURNAL_LEVEL, LEVEL_FEATURE, LEVEL_MAX, REMOTE_LEVEL, SHARE_LEVEL};
 #[doc(hidden)]
 pub use ottla_base::levels::{LETTER_USER_LEVEL, REMOTE_CHECK_LEVEL};
-pub use ottla_base::levels::{ACCESS_LEVEL, HEALING_LEVEL, JOURNAL_LEVEL, LEVEL_FEATURE, LEVEL_MAX, REMOTE_LEVEL, SHARE_LEVEL};
 pub use output::{ClusterChange, ControllerOutput};
 #[doc(hidden)]
 pub use placement::with_further_replicas;

@@ -3,6 +3,7 @@
 //! The checks take their turns in the order of their arrival. A partition has at most one for each asker.
 
 use super::{Broker, Purpose};
+use crate::controller::partition_label;
 use crate::ids::{BrokerId, LogId};
 use crate::limits::REMOTE_CHECK_READS_MAX;
 use crate::log::RemoteSegment;
@@ -50,7 +51,7 @@ impl Broker {
     /// Begins a check, unless it runs already. It replaces the asker's check for another question.
     pub(super) fn check_segment(&mut self, log_id: LogId, (asker, question): (Asker, u64), segment: RemoteSegment, scope: Scope) {
         let Some((topic, partition, _)) = self.cluster().place_of(log_id) else { return };
-        let folder = partition_folder(self.cluster().birth(), &format!("{}-{partition}", topic.name), log_id);
+        let folder = partition_folder(self.cluster().birth(), &partition_label(&topic.name, partition), log_id);
         let checks = &mut self.tiering.checks;
         if let Some(number) = checks.numbers.get(&(log_id, asker)) {
             if checks.jobs.get(number).is_some_and(|job| job.question == question) {

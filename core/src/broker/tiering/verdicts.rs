@@ -48,7 +48,7 @@ impl Broker {
             }
             return Some(());
         } else if is_nowhere {
-            self.mend(log_id, &inquiry)?.to_owned()
+            self.mend(now, log_id, &inquiry)?.to_owned()
         } else if having.is_empty() || lacking.is_empty() {
             format!("The remote store of broker {} fails. Its log has the cause.", listed(failing.into_iter()))
         } else {
@@ -72,7 +72,7 @@ impl Broker {
     }
 
     /// No store has an object of the segment. Returns the reason if the operator has to act, and the list of damage won't say so.
-    fn mend(&mut self, log_id: LogId, inquiry: &Inquiry) -> Option<&'static str> {
+    fn mend(&mut self, now: Now, log_id: LogId, inquiry: &Inquiry) -> Option<&'static str> {
         let (partition, raft) = self.served(log_id)?;
         let (remote, segment, label) = (partition.remote().log, inquiry.segment, partition.label.clone());
         let is_local = segment.id.base.max(remote.start) >= raft.proposed_start().max(self.watched(log_id)?.released);
@@ -113,10 +113,11 @@ impl Broker {
         };
         let index = self.local.replicas.propose(log_id, vec![Proposal::Command(command.encode())]).ok()?.index;
         if is_local {
-            self.notices.warn(format!(
-                "an object of {label} is missing or damaged, so the broker uploads the records from offset {} on again",
-                segment.id.base
-            ));
+            let base = segment.id.base;
+            let line = format!(
+                "an object of {label} is missing or damaged, so the broker uploads the records from offset {base} on again"
+            );
+            self.tiering.health.note_stall(now, line, &mut self.notices);
             self.tiering.copies.abandon(log_id);
             let watch = self.watch_stores(log_id)?;
             (watch.forgetting, watch.proven) = (index, Offset(0));

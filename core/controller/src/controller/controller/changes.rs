@@ -101,7 +101,9 @@ impl Controller {
     }
 }
 
-pub(super) fn label(topic: &str, partition: i32) -> String {
+/// The name of a partition in the names of folders. A long topic's name is cut.
+#[doc(hidden)]
+pub fn label(topic: &str, partition: i32) -> String {
     let number = partition.to_string();
     let room = GROUP_LABEL_BYTES_MAX - number.len() - 1;
     // Topic names are ASCII, so any byte is a place to cut.
