@@ -1,9 +1,10 @@
-//! [`Origin`]: the value of the setting `ottla.import` during a restore or an adoption.
+//! [`Origin`]: the value of the setting `ottla.import` during a restore, an adoption or a recovery.
 //!
 //! ```text
 //! backup <backup's id> id=<original's id>                   a restore under the old name
 //! backup <backup's id> of=<original's id>                   a restore with --as
 //! adopt <original's id> <addresses> id=<original's id>      an adoption; earlier releases left the last word out
+//! tiered <birth number> <topic> <generations> id=<id>       a recovery from the objects of tiered storage
 //! ```
 //!
 //! With `id=`, the cluster gives the copy the id of its original, unless it has had that id. SQL queries go on only in such a copy.
@@ -15,6 +16,7 @@ use std::fmt;
 pub(crate) enum Origin<'a> {
     Backup { backup: &'a str, original: &'a str, keeps_id: bool },
     Adoption { original: &'a str, source: &'a str, keeps_id: bool },
+    Tiered { cluster: &'a str, topic: &'a str, generations: &'a str, id: &'a str },
 }
 
 impl Origin<'_> {
@@ -24,6 +26,9 @@ impl Origin<'_> {
                 last.split_once('=').map(|(word, original)| Origin::Backup { backup, original, keeps_id: word == "id" })
             }
             ["adopt", original, source, ref rest @ ..] => Some(Origin::Adoption { original, source, keeps_id: !rest.is_empty() }),
+            ["tiered", cluster, topic, generations, last] => {
+                last.strip_prefix("id=").map(|id| Origin::Tiered { cluster, topic, generations, id })
+            }
             _ => None,
         }
     }
@@ -37,12 +42,13 @@ impl fmt::Display for Origin<'_> {
             }
             Origin::Adoption { original, source, keeps_id: true } => write!(out, "adopt {original} {source} id={original}"),
             Origin::Adoption { original, source, keeps_id: false } => write!(out, "adopt {original} {source}"),
+            Origin::Tiered { cluster, topic, generations, id } => write!(out, "tiered {cluster} {topic} {generations} id={id}"),
         }
     }
 }
 
 impl Topic {
-    /// `None` unless the topic is being restored or adopted.
+    /// `None` unless the topic is being restored, adopted or recovered.
     pub(crate) fn origin(&self) -> Option<Origin<'_>> {
         Origin::parse(self.import()?)
     }
@@ -54,7 +60,7 @@ mod tests {
 
     #[test]
     fn each_stored_form_is_read_and_written_back() {
-        for text in ["backup 1-2 id=A", "backup 1-2 of=A", "adopt A h:1,i:2 id=A", "adopt A h:1"] {
+        for text in ["backup 1-2 id=A", "backup 1-2 of=A", "adopt A h:1,i:2 id=A", "adopt A h:1", "tiered 0f t 4,17 id=A"] {
             assert_eq!(Origin::parse(text).unwrap().to_string(), text);
         }
         assert_eq!(Origin::parse("backup 7 of=A"), Some(Origin::Backup { backup: "7", original: "A", keeps_id: false }));

@@ -7,15 +7,17 @@
 use crate::backup::repository::StoreConfig;
 use crate::error::Result;
 use crate::host::Store;
-use crate::topics::Selection;
+use crate::origin::Origin;
+use crate::topics::{Selection, Topic};
+use ottla_core::limits::GROUP_LABEL_BYTES_MAX;
 use ottla_core::protocol::Uuid;
 use ottla_core::remote::log_of_folder;
 use ottla_store::checksum;
 use std::time::Duration;
 
 const ROOT: &str = "tiered";
-/// A broker cuts `<topic>-<partition>` to this length.
-const LABEL_BYTES: usize = 200;
+/// A broker cuts the topic's name to make room for the partition's number. All folders of a topic show so much of it.
+const NAME_BYTES: usize = GROUP_LABEL_BYTES_MAX - "-2147483647".len();
 
 /// The options that name the place of tiered storage.
 #[derive(Debug, clap::Args)]
@@ -32,11 +34,12 @@ pub(super) struct Source {
 pub(super) struct Folder {
     /// The birth number, in hex digits.
     pub cluster: String,
-    /// Only its beginning, if the partition is unknown.
+    /// Only its beginning, if the name is cut.
     pub topic: String,
     pub generation: u64,
-    /// `None` if the name may have been cut.
-    pub partition: Option<i32>,
+    pub partition: i32,
+    /// Whether the topic's name may have been longer.
+    pub is_cut: bool,
     pub path: String,
 }
 
@@ -50,27 +53,28 @@ impl Folder {
     fn parse(cluster: &str, name: &str) -> Option<Folder> {
         let (log_id, (label, _)) = (log_of_folder(name)?.0, name.rsplit_once('.')?);
         let (cluster, path) = (cluster.to_owned(), format!("{ROOT}/{cluster}/{name}"));
-        if label.len() == LABEL_BYTES {
-            return Some(Folder { cluster, topic: label.to_owned(), generation: log_id, partition: None, path });
-        }
         let (topic, digits) = label.rsplit_once('-')?;
         let partition = digits.parse().ok().filter(|number: &i32| number.to_string() == digits)?;
         let generation = log_id.checked_sub(partition.try_into().ok()?)?;
-        Some(Folder { cluster, topic: topic.to_owned(), generation, partition: Some(partition), path })
+        Some(Folder {
+            cluster,
+            topic: topic.to_owned(),
+            generation,
+            partition,
+            is_cut: label.len() == GROUP_LABEL_BYTES_MAX,
+            path,
+        })
     }
 
     /// Whether it is, or may be, a partition of this topic.
     pub(super) fn may_be_of(&self, topic: &str) -> bool {
-        match self.partition {
-            Some(_) => self.topic == topic,
-            None => topic.starts_with(&self.topic) || self.topic.rsplit_once('-').is_some_and(|(name, _)| name == topic),
-        }
+        self.topic == topic || self.is_cut && topic.starts_with(&self.topic)
     }
 
     /// The id of a recovered topic whose newest generation is this one. It proves that the topic is younger than the folder.
     pub(super) fn id_of_copy(&self) -> Uuid {
         // With the highest bit, the id is none that Kafka reserves. Without the second one, its text begins with no dash.
-        let name = (checksum(&[format!("{}/{}", self.cluster, self.topic).into()]) >> 2) | (1 << 63);
+        let name = (checksum(&[format!("{}/{:.NAME_BYTES$}", self.cluster, self.topic).into()]) >> 2) | (1 << 63);
         Uuid((u128::from(name) << 64) | u128::from(self.generation))
     }
 
@@ -79,9 +83,9 @@ impl Folder {
         id.0 >> 64 == self.id_of_copy().0 >> 64 && id.0 >= self.id_of_copy().0
     }
 
-    /// The first words of the setting `ottla.import` during a recovery of its topic.
-    pub(super) fn origin(&self) -> String {
-        format!("tiered {} {} ", self.cluster, self.topic)
+    /// Whether an unfinished recovery fills this topic from the folder, or may do so.
+    pub(super) fn is_origin_of(&self, copy: &Topic) -> bool {
+        matches!(copy.origin(), Some(Origin::Tiered { cluster, topic, .. }) if cluster == self.cluster && self.may_be_of(topic))
     }
 }
 
@@ -105,7 +109,7 @@ pub(super) async fn selected(store: &Store, cluster: Option<&str>, selection: &S
         );
     }
     let has = |selection: &Selection, folder: &Folder| {
-        selection.has(&folder.topic) || (folder.partition.is_none() && selection.topic.iter().any(|name| folder.may_be_of(name)))
+        selection.has(&folder.topic) || (folder.is_cut && selection.topic.iter().any(|name| folder.may_be_of(name)))
     };
     for name in &selection.topic {
         let one = Selection { topic: vec![name.clone()], ..Selection::default() };

@@ -6,11 +6,13 @@
 //! | `walk` | reads the objects of a partition in order, and finds its gaps |
 //! | `recover`, `import` | brings a topic back |
 //! | `verify`, `orphans` | finds damage; deletes what a lost cluster has left |
+//! | `life` | finds out whether a cluster still runs |
 //!
 //! Invariant: only `orphans --delete` changes the place.
 
 mod folders;
 mod import;
+mod life;
 mod orphans;
 mod recover;
 mod segments;
@@ -63,7 +65,7 @@ pub enum TieredCommand {
     /// Show which objects the running cluster uses or has recovered, and delete those that a lost cluster has left behind.
     ///
     /// The command compares the records of the objects with those of the running cluster. With --delete, it exits with code 1 if
-    /// objects of the chosen topics stay.
+    /// objects of the chosen topics stay. It first watches the place, and deletes nothing if the lost cluster still runs.
     #[command(after_help = "Examples:\n  ottla tiered orphans --from s3://my-bucket/production\n  \
         ottla tiered orphans --from s3://my-bucket/production --lost-cluster 5f0c9a1e7b3d2c48 --delete")]
     Orphans(Box<orphans::Orphans>),

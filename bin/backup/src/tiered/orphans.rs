@@ -1,10 +1,11 @@
 //! `ottla tiered orphans`: finds the objects that a lost cluster has left behind, and deletes those that are not needed.
 //!
-//! Brokers sweep their own folder, so only a lost cluster leaves objects for good. No request tells the birth number of a cluster, and
-//! no object tells that its cluster runs. So the user names the lost cluster, and the running one must prove the rest: that no topic
-//! of its own reads the objects, and that a recovered topic has their records. The command deletes only names that it has judged.
+//! Brokers sweep their own folder, so only a lost cluster leaves objects for good. The user names the lost cluster, and the place must
+//! show that it no longer runs (see `life`). The running cluster must prove the rest: that no topic of its own reads the objects, and
+//! that a recovered topic has their records. The command deletes only names that it has judged.
 
 use super::folders::{Folder, Source, selected};
+use super::life::Life;
 use super::segments::{Segment, Segments};
 use super::walk::{Step, Walk};
 use crate::cluster::Cluster;
@@ -17,12 +18,13 @@ use ottla_store::StoreError;
 use ottla_tools::cli::output::{Report, Section};
 use ottla_tools::cli::{Print, Reach};
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 #[derive(Debug, clap::Args)]
 pub struct Orphans {
     #[command(flatten)]
     source: Source,
-    /// The birth number of a cluster that will never run again. The command can't check that. `ottla tiered list` shows the numbers.
+    /// The birth number of a cluster that will never run again. `ottla tiered list` shows the numbers.
     #[arg(long, value_name = "BIRTH")]
     lost_cluster: Option<String>,
     #[command(flatten)]
@@ -33,6 +35,10 @@ pub struct Orphans {
     /// Delete the objects of the lost cluster's recovered and abandoned topics. You can't undo this.
     #[arg(long, requires = "lost_cluster")]
     delete: bool,
+    /// The remote.log.manager.task.interval.ms of the lost cluster. If it has written no signs of life, because it
+    /// ran an earlier release, the command watches the place for 22 such intervals.
+    #[arg(long, value_name = "MS", default_value_t = 30_000, requires = "delete")]
+    task_interval_ms: u64,
     #[command(flatten)]
     reach: Reach,
     #[command(flatten)]
@@ -96,6 +102,7 @@ impl Orphans {
         let mut witness = Witness::new(&store, cluster).await?;
         let columns = &["cluster", "topic", "generation", "objects", "bytes", "state", "deleted"];
         let (mut section, mut report, mut kept) = (Section::new("topics", columns), Report::default(), 0);
+        let mut lost = None;
         for folders in folders.chunk_by(|a, b| (&a.cluster, &a.topic, a.generation) == (&b.cluster, &b.topic, b.generation)) {
             let mut logs = Vec::new();
             for folder in folders {
@@ -111,6 +118,14 @@ impl Orphans {
                 state @ (State::Recovered | State::Abandoned | State::InUse | State::Differs | State::Unknown) => state,
             };
             let deletes = self.delete && matches!(state, State::Recovered | State::Abandoned);
+            if deletes && lost.is_none() {
+                lost.insert(Life::of(&store, &first.cluster)?).require_lost(Duration::from_millis(self.task_interval_ms)).await?;
+                // A recovery may have begun meanwhile.
+                witness = Witness::new(&store, witness.cluster).await?;
+                if witness.is_reading(first) {
+                    return Err(format!("a recovery of {} has just begun, so nothing was deleted", first.topic).into());
+                }
+            }
             if deletes {
                 // With the indexes last, a second run judges the remaining objects as this one has.
                 let (objects, indexes): (Vec<_>, Vec<_>) = names.iter().cloned().partition(|name| name.ends_with(".log"));
@@ -127,6 +142,9 @@ impl Orphans {
                 state.name().into(),
                 deletes.into(),
             ]);
+        }
+        if let Some(lost) = lost {
+            lost.forget().await?;
         }
         report.add(section);
         host::report(&self.print, &report)?;
@@ -148,14 +166,17 @@ impl<'a> Witness<'a> {
         Ok(Witness { store, cluster, topics })
     }
 
+    fn is_reading(&self, folder: &Folder) -> bool {
+        self.topics.iter().any(|(topic, _)| folder.is_origin_of(topic))
+    }
+
     async fn judge(&mut self, first: &Folder, logs: &Generation<'_>) -> Result<State> {
-        let is_read = |(topic, _): &(Topic, Uuid)| topic.import().is_some_and(|origin| origin.starts_with(&first.origin()));
-        if self.topics.iter().any(is_read) {
+        if self.is_reading(first) {
             return Ok(State::InUse);
         }
         let namesakes = self.topics.iter().filter(|(topic, id)| first.may_be_of(&topic.name) && !first.is_older_than(*id));
         for topic in namesakes.map(|(topic, _)| topic.clone()).collect::<Vec<_>>() {
-            if first.partition.is_none() || !self.is_foreign(&topic, logs).await? {
+            if !self.is_foreign(&topic, logs).await? {
                 return Ok(State::InUse);
             }
         }
@@ -192,7 +213,7 @@ impl<'a> Witness<'a> {
     /// `is_good` gets each step, and whether the topic has its batches.
     async fn all_steps(&mut self, topic: &Topic, logs: &Generation<'_>, is_good: impl Fn(&Step, Held) -> bool) -> Result<bool> {
         for (folder, segments) in logs {
-            let at = TopicPartition::new(&topic.name.as_str().into(), folder.partition.unwrap_or(i32::MAX));
+            let at = TopicPartition::new(&topic.name.as_str().into(), folder.partition);
             let extent = if at.partition < topic.partitions {
                 self.cluster.retry(async |cluster| cluster.extent(&at).await).await?
             } else {

@@ -9,6 +9,7 @@ use super::walk::{Step, Walk, offsets_text};
 use crate::cluster::Cluster;
 use crate::error::{Result, some_of};
 use crate::host::{self, Store, say};
+use crate::origin::Origin;
 use crate::parallel::Threads;
 use crate::progress::{Progress, size, warn};
 use crate::target::{Replication, portable};
@@ -76,7 +77,7 @@ impl Recover {
         let chosen = self.choose(&store, present.as_ref()).await?;
         let topic = self.topic_of(name, &chosen)?;
         let read = self.threads.map(&chosen, || (), async |(), folder| Segments::read(&store, folder).await).await?;
-        let logs: BTreeMap<i32, Segments> = chosen.iter().filter_map(|folder| folder.partition).zip(read).collect();
+        let logs: BTreeMap<i32, Segments> = chosen.iter().map(|folder| folder.partition).zip(read).collect();
         self.check_listing(name, &logs).await?;
         let is_open = self.prepare(cluster, &topic, &chosen, present).await?;
         let (empty, progress) = (Segments::default(), Progress::new("recovered"));
@@ -111,8 +112,7 @@ impl Recover {
         let mut found = folders(store, self.cluster.as_deref()).await?;
         found.retain(|folder| folder.may_be_of(topic));
         // During a recovery, the new cluster uploads the topic too.
-        let is_begun =
-            |folder: &Folder| present.and_then(Topic::import).is_some_and(|origin| origin.starts_with(&folder.origin()));
+        let is_begun = |folder: &Folder| present.is_some_and(|copy| folder.is_origin_of(copy));
         let is_copied = |folder: &Folder| present.is_some_and(|copy| copy.id == folder.id_of_copy().to_string());
         if let Some(earlier) = found.iter().find(|folder| is_begun(folder) || is_copied(folder)).cloned() {
             found.retain(|folder| folder.cluster == earlier.cluster);
@@ -127,10 +127,13 @@ impl Recover {
             let why = if clusters.is_empty() { format!("has no objects of topic {topic}{of}") } else { choice };
             return Err(format!("{place} {why}. `ottla tiered list` shows what it has").into());
         }
-        if let Some(cut) = found.iter().find(|folder| folder.partition.is_none()) {
-            let way =
-                "copy the topic's folders to another place, each as SHORTER-PARTITION with its old number after the last dot";
-            return Err(format!("the name of the folder {} is too long to tell its partition; {way}", cut.path).into());
+        if found.iter().any(|folder| folder.is_cut) {
+            warn(
+                "the folders have only the beginning of so long a name, so they may be those of another topic that begins alike"
+                    .to_owned(),
+            );
+            // Partitions with more digits have less of the name.
+            found.sort_by_key(|folder| (folder.generation, folder.partition));
         }
         let generations: BTreeSet<u64> = found.iter().map(|folder| folder.generation).collect();
         let listed = some_of(&generations);
@@ -155,7 +158,7 @@ impl Recover {
 
     fn topic_of(&self, name: &str, chosen: &[Folder]) -> Result<Topic> {
         let last = chosen.last().ok_or("no folder is chosen")?;
-        let needed = last.partition.unwrap_or(0).saturating_add(1);
+        let needed = last.partition.saturating_add(1);
         let partitions = self.partitions.unwrap_or(needed);
         if partitions < needed {
             return Err(format!("--partitions must be at least {needed}, because partition {} has objects", needed - 1).into());
@@ -188,7 +191,8 @@ impl Recover {
     /// Creates the topic, unless an earlier run has. Returns whether that run has opened it.
     async fn prepare(&self, cluster: &mut Cluster, topic: &Topic, chosen: &[Folder], present: Option<Topic>) -> Result<bool> {
         let generations = Vec::from_iter(BTreeSet::from_iter(chosen.iter().map(|folder| folder.generation.to_string())));
-        let origin = format!("{}{} id={}", chosen[0].origin(), generations.join(","), topic.id);
+        let (birth, generations) = (&chosen[0].cluster, &generations.join(","));
+        let origin = Origin::Tiered { cluster: birth, topic: &self.topic, generations, id: &topic.id }.to_string();
         cluster.require_level(&[], async || Ok(Vec::new()), false).await?;
         let copy = match present {
             None => {

@@ -6,16 +6,15 @@
 use super::folders::Folder;
 use crate::error::Result;
 use crate::host::Store;
-use bytes::{Buf, Bytes};
+use bytes::Bytes;
 use ottla_core::log::SegmentId;
-use ottla_core::remote::segment_of_folder;
+use ottla_core::remote::{ObjectRow, RemoteIndex, segment_of_folder};
 use ottla_store::{SegmentObject, StoreError};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
 const INDEX: &str = "index";
-const INDEX_VERSION: u8 = 1;
 /// No broker writes a larger object, so it counts as damaged, and is not read into memory.
 pub(super) const OBJECT_BYTES_MAX: u64 = 1 << 30;
 
@@ -31,7 +30,7 @@ pub(super) struct Segment {
     has_index: bool,
 }
 
-/// The format is in `core/replica/src/remote/index.rs`.
+/// A [`RemoteIndex`] in the store's terms.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(super) struct Index {
     /// Each object with its greatest timestamp.
@@ -49,21 +48,15 @@ pub(super) struct Segments {
 }
 
 impl Index {
-    fn decode(mut input: Bytes) -> Option<Index> {
-        input.try_get_u8().ok().filter(|version| *version == INDEX_VERSION)?;
-        let (mut index, number) = (Index::default(), |input: &mut Bytes| input.try_get_i64_le().ok());
-        for _ in 0..input.try_get_u32_le().ok()? {
-            let (base_offset, end_offset, time) = (number(&mut input)?, number(&mut input)?, number(&mut input)?);
-            let (length, checksum) = (input.try_get_u32_le().ok()?.into(), input.try_get_u64_le().ok()?);
-            let earlier = index.rows.last().map_or(0, |(last, _)| last.end_offset);
-            (earlier..end_offset).contains(&base_offset).then_some(())?;
-            index.rows.push((SegmentObject { base_offset, end_offset, length, checksum }, time));
-        }
-        while !input.is_empty() {
-            index.aborted.push((number(&mut input)?, number(&mut input)?..number(&mut input)?));
-            number(&mut input)?;
-        }
-        Some(index)
+    /// No checksum vouches for these bytes, so the rows must ascend.
+    fn decode(bytes: Bytes) -> Option<Index> {
+        let RemoteIndex { objects, aborted } = RemoteIndex::decode(&bytes)?;
+        let ascends = objects.iter().all(|row| row.base < row.end) && objects.windows(2).all(|pair| pair[0].end <= pair[1].base);
+        let row = |ObjectRow { base, end, max_timestamp, length, checksum }| {
+            (SegmentObject { base_offset: base.0, end_offset: end.0, length: length.into(), checksum }, max_timestamp)
+        };
+        let aborted = aborted.iter().map(|aborted| (aborted.producer_id, aborted.first.0..aborted.marker.0)).collect();
+        ascends.then(|| Index { rows: objects.into_iter().map(row).collect(), aborted })
     }
 
     fn names(&self, object: &SegmentObject) -> bool {
