@@ -19,6 +19,11 @@ const WORKER: &str = "kafka-console-share-consumer --topic jobs --group workers 
 
 /// Starts a broker on the folder of this level. From level 5 on, an archive has the folders `data` and `store`.
 pub fn start(name: &str, level: u16) -> Broker {
+    start_set(name, level, "")
+}
+
+/// The same with these settings besides.
+pub fn start_set(name: &str, level: u16, settings: &str) -> Broker {
     let (target, tiers) = if level >= 5 {
         (folder(name), format!("remote.log.storage.system.enable=true\nottla.remote.storage={}/store", folder(name).display()))
     } else {
@@ -27,7 +32,7 @@ pub fn start(name: &str, level: u16) -> Broker {
     std::fs::create_dir_all(&target).expect("the temporary folder is writable");
     let archive = format!("{}/../tests/golden/folders/level-{level}.tar.gz", env!("CARGO_MANIFEST_DIR"));
     assert!(Command::new("tar").args(["xzf", &archive, "-C"]).arg(&target).status().is_ok_and(|status| status.success()));
-    Broker::start_set(name, &format!("{SETTINGS}\n{tiers}"))
+    Broker::start_set(name, &format!("{SETTINGS}\n{tiers}\n{settings}"))
 }
 
 fn run(broker: &Broker, words: &str) -> String {

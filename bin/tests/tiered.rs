@@ -1,6 +1,7 @@
 //! Tests tiered storage on real brokers, with a folder as the store. The lane `tiered` uses an S3 server.
 
 mod lost;
+mod stores;
 
 use crate::broker::{Broker, folder, free_port};
 use crate::client::Client;

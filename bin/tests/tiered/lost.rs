@@ -9,8 +9,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The times of ListOffsets for the first local record and the last remote one.
-const EARLIEST_LOCAL: i64 = -4;
-const LATEST_TIERED: i64 = -5;
+pub(super) const EARLIEST_LOCAL: i64 = -4;
+pub(super) const LATEST_TIERED: i64 = -5;
 
 /// A folder as the remote store of several clusters.
 struct Place(PathBuf);
@@ -37,6 +37,18 @@ impl Place {
         printed(&command.output().unwrap(), code)
     }
 
+    /// All objects, without the signs of life.
+    fn objects(&self) -> BTreeMap<PathBuf, Vec<u8>> {
+        contents(&self.0).into_iter().filter(|(path, _)| !path.to_string_lossy().contains("/alive/")).collect()
+    }
+
+    /// Makes the signs of life of a stopped cluster old and frequent, so that `orphans` does not wait for them.
+    fn age_signs(&self, cluster: &str) {
+        let folder = self.0.join("tiered").join(cluster).join("alive/1");
+        fs::create_dir_all(&folder).unwrap();
+        fs::write(folder.join("sign"), "0 0").unwrap();
+    }
+
     /// The birth numbers.
     fn clusters(&self) -> Vec<String> {
         children(&self.0.join("tiered")).iter().map(|path| name_of(path)).collect()
@@ -55,14 +67,14 @@ impl Drop for Place {
     }
 }
 
-fn printed(output: &std::process::Output, code: i32) -> String {
+pub(super) fn printed(output: &std::process::Output, code: i32) -> String {
     let text = String::from_utf8([&output.stdout[..], &output.stderr].concat()).unwrap();
     assert_eq!(output.status.code(), Some(code), "{text}");
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 #[track_caller]
-fn has(text: &str, parts: &[&str]) {
+pub(super) fn has(text: &str, parts: &[&str]) {
     parts.iter().for_each(|part| assert!(text.contains(part), "{part:?} is not in {text:?}"));
 }
 
@@ -76,14 +88,14 @@ fn children(path: &Path) -> Vec<PathBuf> {
     all
 }
 
-fn contents(path: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+pub(super) fn contents(path: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     match fs::read(path) {
         Ok(bytes) => [(path.to_owned(), bytes)].into(),
         Err(_) => children(path).iter().flat_map(|child| contents(child)).collect(),
     }
 }
 
-fn copy(from: &Path, to: &Path) {
+pub(super) fn copy(from: &Path, to: &Path) {
     for (path, bytes) in contents(from) {
         let path = to.join(path.strip_prefix(from).unwrap());
         fs::create_dir_all(path.parent().unwrap()).unwrap();
@@ -107,7 +119,7 @@ fn in_term(segment: &Path, term: u64) -> PathBuf {
     segment.with_file_name(format!("{}-{term}-{:016x}", &name_of(segment)[..20], 7))
 }
 
-fn offset(broker: &Broker, topic: &str, partition: i32, time: i64) -> i64 {
+pub(super) fn offset(broker: &Broker, topic: &str, partition: i32, time: i64) -> i64 {
     let at = TopicPartition::new(&topic.into(), partition);
     connect(broker).log_offsets(&[at.clone()].into(), time).unwrap().remove(&at).unwrap().unwrap()
 }
@@ -122,7 +134,7 @@ fn create_tiered(broker: &Broker, topic: &str, values: &str) {
 }
 
 /// "0:a 2:c".
-fn records(broker: &Broker, topic: &str) -> String {
+pub(super) fn records(broker: &Broker, topic: &str) -> String {
     let all = committed_records(broker, topic, 0).into_iter().map(|(offset, _, value)| format!("{offset}:{value}"));
     all.collect::<Vec<_>>().join(" ")
 }
@@ -150,6 +162,7 @@ fn a_recovered_topic_has_its_offsets_and_only_whole_committed_transactions() {
         wait_until("the uploads", || offset(&old, "orders", partition, LATEST_TIERED) >= records[2].0);
     }
     drop(old);
+    place.age_signs(&place.clusters()[0]);
     let (birth, before) = (place.clusters().remove(0), contents(&place.0));
     let listed: Value = serde_json::from_str(&place.run(None, "list --output json", 0)).unwrap();
     let row = &listed["partitions"][1];
@@ -288,9 +301,10 @@ fn only_recovered_and_abandoned_objects_of_the_named_cluster_are_deleted() {
     };
     // A copy in the same cluster does not free the objects of its original.
     place.run(Some(&old), "recover --topic back --as twin", 0);
-    let before = contents(&place.0);
+    let before = place.objects();
     has(&delete(&old, &lost, "--abandon back,waits", 1), &["4 topic(s) may be needed"]);
     drop(old);
+    place.age_signs(&lost);
 
     let new = place.cluster("orphans-new");
     create_tiered(&new, "again", "c");
@@ -338,12 +352,71 @@ fn a_scrub_names_the_remote_records_that_no_consumer_can_read() {
     let segments = place.segments(&place.clusters()[0], "t-0");
     flip(&object(&segments[0]), 67);
     fs::remove_dir_all(&segments[4]).unwrap();
-    // The leader has the objects in memory.
-    broker.restart();
-    broker.wait_for_leaders();
     // On a busy machine, a slow object looks like a missing one.
     wait_until("exactly these ranges", || {
         scrub(&broker, "--patience-ms 2000", 1).contains("LAST OFFSET t 0 damaged 0 0 t 0 unavailable 4 4")
     });
     scrub(&broker, "--disks-only", 0);
+    for command in ["damage list", "cluster status"] {
+        let rows =
+            ["1 t 0 lost no 0 0", "1 t 0 lost no 4 4", &format!("{}/index", name_of(&segments[4])), "ottla damage give-up"];
+        has(&printed(&broker.tool(&words(command)), 1), &rows);
+    }
+    has(&printed(&broker.tool(&words("damage give-up t --partition 0 --yes")), 0), &["t-0 loses offsets 4 to 4"]);
+    broker.restart();
+    broker.wait_for_leaders();
+    assert_eq!(broker.print(&words("consume t --max-messages 3 --timeout-ms 60000")), "b\nc\nd\n");
+    broker.feed(&["produce", "t"], "f\n");
+    wait_until("an upload", || offset(&broker, "t", 0, EARLIEST_LOCAL) == 6);
+    assert_eq!(records(&broker, "t"), "1:b 2:c 3:d 5:f");
+    scrub(&broker, "--broker 1", 0);
+    broker.print(&words("cluster status"));
+}
+
+#[test]
+fn the_objects_of_a_cluster_that_runs_elsewhere_are_never_deleted() {
+    let place = Place::new("running-place");
+    let (running, drill) = (place.cluster("running-old"), place.cluster("running-drill"));
+    create_tiered(&running, "t", "a b");
+    let birth = place.clusters().remove(0);
+    place.run(Some(&drill), "recover --topic t", 0);
+    let (delete, signs) = (format!("orphans --lost-cluster {birth} --delete"), place.0.join("tiered").join(&birth).join("alive"));
+    wait_until("a sign of life", || signs.join("1/sign").exists());
+    has(&place.run(Some(&drill), &delete, 1), &["still runs"]);
+    assert_eq!(records(&running, "t"), "0:a 1:b");
+
+    drop(running);
+    has(&place.run(Some(&drill), &format!("{delete} --task-interval-ms 1"), 0), &["Watching for", "recovered yes"]);
+    assert!(!place.clusters().contains(&birth));
+}
+
+#[test]
+fn a_cluster_of_an_earlier_level_shows_by_its_sweeps_that_it_runs() {
+    let running = crate::golden_folders::start_set("sweeps-old", 5, "remote.log.manager.task.interval.ms=100");
+    let (place, drill) = (Place(running.folder.join("store")), Broker::start("sweeps-drill"));
+    let (birth, before) = (place.clusters().remove(0), place.objects());
+    let delete = format!("orphans --lost-cluster {birth} --abandon history --delete");
+    has(&place.run(Some(&drill), &delete, 1), &["has no signs of life", "still runs"]);
+    assert!(before.keys().all(|path| path.exists()));
+}
+
+#[test]
+fn a_topic_with_the_longest_name_is_recovered() {
+    let (place, topic) = (Place::new("long-place"), "n".repeat(249));
+    let old = place.cluster("long-old");
+    old.print(&words(&format!(
+        "topic create {topic} --partitions 11 --config remote.storage.enable=true --config local.retention.ms=1"
+    )));
+    for (partition, value) in [(0, "a\n"), (10, "b\n")] {
+        old.feed(&words(&format!("produce {topic} --partition {partition}")), value);
+        wait_until("an upload", || offset(&old, &topic, partition, EARLIEST_LOCAL) == 1);
+    }
+    drop(old);
+    let new = place.cluster("long-new");
+    let birth = place.clusters().remove(0);
+    has(&place.run(Some(&new), &format!("recover --topic {topic}"), 0), &["only the beginning"]);
+    place.age_signs(&birth);
+    place.run(Some(&new), &format!("orphans --lost-cluster {birth} --delete"), 0);
+    assert!(!place.clusters().contains(&birth));
+    assert_eq!([0, 10].map(|partition| committed_records(&new, &topic, partition).remove(0).2), ["a", "b"]);
 }
