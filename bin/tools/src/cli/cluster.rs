@@ -22,8 +22,8 @@ pub enum ClusterCommand {
     /// Show brokers, controllers, and partitions without a leader or with replicas out of sync.
     ///
     /// The command exits with code 1 if no broker answers, the cluster has no controller, or a partition has no leader or has
-    /// lost records. It also exits with code 1 if your user lacks the DESCRIBE permission on the cluster. An out-of-sync
-    /// replica alone does not cause exit code 1.
+    /// lost records. It also exits with code 1 if a replica does not see its objects in tiered storage, or if your user lacks
+    /// the DESCRIBE permission on the cluster. An out-of-sync replica alone does not cause exit code 1.
     #[command(after_help = EXAMPLES)]
     Status {
         #[command(flatten)]
