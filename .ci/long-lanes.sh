@@ -128,6 +128,13 @@ lane_sql_functions() {
   with_reason python3 tests/lanes/sql_functions.py --seed "$SEED"
 }
 
+# A backup, a restore or an adoption that exits with code 0 has kept its promise, on the event heap and under madsim.
+lane_move_seeds() {
+  draw_seed
+  SIM_BASE=$SEED SIM_MOVE_SEEDS=${SIM_MOVE_SEEDS:-10000} cargo test --locked --test moves on_the_heap -- --nocapture
+  SIM_BASE=$SEED SIM_MOVE_SEEDS=${SIM_MOVE_SEEDS:-2000} cargo test --locked --test moves under_madsim -- --nocapture
+}
+
 # Each input of a query counts once, on the event heap and under madsim.
 lane_sql_seeds() {
   draw_seed

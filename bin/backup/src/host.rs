@@ -59,6 +59,11 @@ pub trait Host {
     fn process(&self) -> Option<(String, u32)>;
     /// Whether a process beside this one runs.
     fn is_running(&self, process: u32) -> bool;
+    /// The deliberate bug of the command.
+    #[cfg(feature = "mutants")]
+    fn mutant(&self) -> Option<crate::Mutant> {
+        None
+    }
 }
 
 /// A place as the user has named it.

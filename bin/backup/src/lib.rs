@@ -14,6 +14,7 @@
 //! | `cluster`, `fetch` | finds leaders, and reads whole batches |
 //! | `host`, `real` | all that a command asks of its surroundings; the only file with I/O |
 //! | `parallel`, `progress`, `error`, `limits` | tasks, messages and bounds |
+//! | `mutant` | deliberate bugs for the simulation in `tests/moves` |
 
 #![forbid(unsafe_code)]
 
@@ -29,6 +30,7 @@ pub mod host;
 mod import;
 mod letters;
 mod limits;
+mod mutant;
 mod origin;
 mod parallel;
 mod progress;
@@ -39,4 +41,7 @@ mod topics;
 
 pub use adopt::{ADOPT_EXAMPLES, Adopt};
 pub use backup::{BACKUP_EXAMPLES, BackupCommand};
+#[cfg(feature = "mutants")]
+#[doc(hidden)]
+pub use mutant::Mutant;
 pub use tiered::{TIERED_EXAMPLES, TieredCommand};

@@ -8,6 +8,7 @@ use crate::cluster::{Cluster, Extents};
 use crate::error::{Result, some_of};
 use crate::groups::{ActiveGroups, Groups, Pending, keep_topics};
 use crate::host::{self, say};
+use crate::mutant::Mutant;
 use crate::progress::{Progress, warn};
 use crate::topics::Topic;
 use ottla_client::{LATEST, Resource, TopicPartition};
@@ -105,7 +106,7 @@ impl Finish {
             }
         }
         let changed = some_of(changed.into_iter().chain(originals.into_keys()));
-        if changed.is_empty() {
+        if changed.is_empty() || Mutant::FinishListsOnce.is_on() {
             return Ok(());
         }
         Err(format!("these topics were created, deleted or changed while the command ran: {changed}").into())

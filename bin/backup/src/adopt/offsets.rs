@@ -7,6 +7,7 @@ use super::survey::{Clusters, Options, Survey, keeps_id, origin};
 use crate::cluster::{Cluster, Offsets};
 use crate::error::{Result, some_of};
 use crate::groups::{Groups, IN_USE, Pending, keep_offsets};
+use crate::mutant::Mutant;
 use crate::progress::warn;
 use ottla_client::TopicPartition;
 use ottla_core::protocol::ErrorCode;
@@ -49,7 +50,8 @@ pub(super) async fn follow(clusters: &mut Clusters, options: &Options, survey: &
     }
     let mut in_use = remove(&mut clusters.target, &gone, &groups, &present).await?;
     keep_offsets(&mut groups, |id, at, (offset, _)| {
-        let Some(end) = ends.get(at) else { return false };
+        let is_dropped = |end: &i64| *offset > *end && Mutant::OffsetBeyondCopyIsDropped.is_on();
+        let Some(end) = ends.get(at).filter(|end| !is_dropped(end)) else { return false };
         let original = std::mem::replace(offset, *end.min(offset));
         // The ends may be old, so an offset goes back only after that of the source has.
         let own = present.get(id).and_then(|own| own.offset(at));
@@ -98,7 +100,9 @@ fn lacking(present: &Groups, originals: &Groups, survey: &Survey) -> Groups {
     let mut lacking = present.clone();
     keep_offsets(&mut lacking, |id, at, _| {
         let original = originals.get(id).filter(|original| original.is_share == present[id].is_share);
-        survey.follows(&at.topic) && original.is_none_or(|original| original.offset(at).is_none())
+        survey.follows(&at.topic)
+            && original.is_none_or(|original| original.offset(at).is_none())
+            && !Mutant::DeletedGroupStays.is_on()
     });
     lacking
 }

@@ -2,6 +2,7 @@
 
 use crate::cluster::Cluster;
 use crate::error::{Error, Result, some_of};
+use crate::mutant::Mutant;
 use crate::origin::Origin;
 use crate::parallel::Threads;
 use crate::progress::warn;
@@ -95,7 +96,8 @@ impl Options {
 
     /// The setting `ottla.import` for a copy of this topic.
     pub(super) fn origin_of(&self, original: &Topic) -> String {
-        Origin::Adoption { original: &original.id, source: &self.from.join(","), keeps_id: true }.to_string()
+        let keeps_id = !Mutant::CopyGetsNewId.is_on();
+        Origin::Adoption { original: &original.id, source: &self.from.join(","), keeps_id }.to_string()
     }
 
     /// Takes the source's address from the copies, unless the user has named it.
@@ -156,6 +158,9 @@ impl Clusters {
 
     /// Fails if a topic is open in Ottla, and lacks records of the source's topic of that name.
     pub(super) async fn require_none_left(&mut self, survey: &Survey) -> Result<()> {
+        if Mutant::TakenNameIsNoError.is_on() {
+            return Ok(());
+        }
         let others = some_of(survey.taken.iter().filter(|topic| !survey.has_moved(topic)).map(|topic| &topic.name));
         if !others.is_empty() {
             return Err(format!(

@@ -14,6 +14,7 @@ use crate::error::{Result, some_of};
 use crate::groups::keep_topics;
 use crate::host::{self, say};
 use crate::limits::CUT_ATTEMPTS_MAX;
+use crate::mutant::Mutant;
 use crate::parallel::Threads;
 use crate::progress::{size, warn};
 use crate::topics::{Selection, Topic};
@@ -72,7 +73,7 @@ impl Create {
 
     /// Needs the lock.
     async fn write(&self, cluster: &mut Cluster, repository: &Repository) -> Result<()> {
-        if !self.take_over {
+        if !self.take_over && !Mutant::AnyClusterOwnsThePlace.is_on() {
             repository.require_owner(&cluster.owner().await?).await?;
         }
         let owner = cluster.identified_owner().await?;
@@ -152,7 +153,7 @@ impl Create {
         let is_recovering = |topic: &Topic| topic.import().is_some_and(|origin| origin.starts_with("tiered "));
         let restoring = importing.iter().filter(|topic| super::restore::backup_of(topic).is_some() || is_recovering(topic));
         let restoring = some_of(restoring.map(|topic| &topic.name));
-        if !restoring.is_empty() {
+        if !restoring.is_empty() && !Mutant::AnyClusterOwnsThePlace.is_on() {
             let ways = "run the restore or the recovery again, delete these topics, or leave them out with --exclude-topic";
             return Err(format!("the restore of {restoring} is not finished; {ways}").into());
         }

@@ -8,6 +8,7 @@ use crate::cluster::{Cluster, Extents, Leader, Offsets, extents, passing};
 use crate::error::Result;
 use crate::groups::{Groups, Pending};
 use crate::host;
+use crate::mutant::Mutant;
 use crate::topics::Topic;
 use ottla_client::{EARLIEST, LATEST, Target, TopicPartition};
 use ottla_core::api::backup::BackupOrder;
@@ -93,7 +94,7 @@ impl Cut {
                 });
             }
             // A record that compaction has removed may have been a commit, too.
-            if harmless != offsets.end - offsets.start {
+            if harmless != offsets.end - offsets.start && !Mutant::CutIgnoresCommits.is_on() {
                 return Err("a transaction was committed".into());
             }
         }
@@ -118,6 +119,7 @@ async fn leaders(cluster: &mut Cluster, topics: &[Topic]) -> Result<BTreeMap<Top
 
 /// Asks every broker, even after one has failed.
 async fn pause(cluster: &mut Cluster, brokers: &BTreeSet<i32>, ms: u64) -> Result<()> {
+    let ms = if Mutant::CutIgnoresCommits.is_on() { 0 } else { ms };
     let mut outcome = Ok(());
     for broker in brokers {
         outcome = outcome.and(cluster.order(Target::Broker(*broker), BackupOrder::PauseCommits(ms)).await.map(drop));

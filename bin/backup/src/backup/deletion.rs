@@ -14,6 +14,7 @@ use super::repository::{Repository, manifest_name};
 use crate::error::Result;
 use crate::host::{self, say};
 use crate::limits::MANIFEST_BYTES_MAX;
+use crate::mutant::Mutant;
 use ottla_store::{BACKUPS, StoreError};
 use std::collections::BTreeSet;
 
@@ -27,7 +28,7 @@ pub(super) struct Doomed(BTreeSet<String>);
 
 impl Doomed {
     pub(super) fn has(&self, name: &str) -> bool {
-        self.0.contains(name) || self.0.contains(file_name(name))
+        (self.0.contains(name) || self.0.contains(file_name(name))) && !Mutant::NoLock.is_on()
     }
 }
 

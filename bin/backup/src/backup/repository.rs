@@ -17,6 +17,7 @@ use crate::error::{Result, some_of};
 use crate::fetch::{Batch, take_batches};
 use crate::host::{self, Opening, Store};
 use crate::limits::MANIFEST_BYTES_MAX;
+use crate::mutant::Mutant;
 use crate::progress::warn;
 use clap::Args;
 use ottla_store::{BACKUPS, Listed, SegmentObject, StoreError};
@@ -101,12 +102,18 @@ fn draft_name() -> String {
 impl Repository {
     /// Does the work of a command with the lock.
     pub(super) async fn locked(self, command: &str, work: impl AsyncFnOnce(&Repository) -> Result<()> + Send) -> Result<()> {
+        if Mutant::NoLock.is_on() {
+            return work(&self).await;
+        }
         let lock = Lock::take(&self.store, command).await?;
         let locked = Repository { lock: Some(lock.clone()), ..self };
         lock.hold(async || work(&locked).await).await
     }
 
     pub(super) async fn check_lock(&self) -> Result<()> {
+        if Mutant::NoLock.is_on() {
+            return Ok(());
+        }
         self.lock.as_ref().ok_or("the command has not locked the place")?.check().await
     }
 

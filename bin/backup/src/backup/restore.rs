@@ -11,6 +11,7 @@ use crate::cluster::Cluster;
 use crate::error::{Result, some_of};
 use crate::groups::{ActiveGroups, keep_topics};
 use crate::host::{self, say};
+use crate::mutant::Mutant;
 use crate::origin::Origin;
 use crate::parallel::Threads;
 use crate::progress::{Progress, size, warn};
@@ -57,7 +58,8 @@ impl Restore {
         let repository = self.source.open(self.reach.patience())?;
         let (id, cluster) = (repository.choose(self.backup.as_deref()).await?, &mut Cluster::target(&self.reach));
         cluster.require_super_user().await?;
-        let id = if self.backup.is_some() { id } else { self.default_backup(&repository, cluster, id).await? };
+        let is_chosen = self.backup.is_some() || Mutant::AnyClusterOwnsThePlace.is_on();
+        let id = if is_chosen { id } else { self.default_backup(&repository, cluster, id).await? };
         let mut manifest = self.select(repository.read(&id).await?)?;
         // A whole backup of a cluster without topics can still have its users and ACLs.
         let has_access = !manifest.users.is_empty() || !manifest.acls.is_empty() || !manifest.quotas.is_empty();

@@ -1,0 +1,36 @@
+//! [`Mutant`]: deliberate bugs that the simulation must find. Without the feature `mutants`, no program can switch one on.
+
+/// A deliberate bug. All but the last are the logic of release 0.2.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum Mutant {
+    /// `create` backs up any cluster, also during a restore. `restore` always takes the newest backup.
+    AnyClusterOwnsThePlace,
+    /// `create` and `delete` take no lock, and a new backup may use the objects of a deletion.
+    NoLock,
+    /// An adopted topic gets a new id.
+    CopyGetsNewId,
+    /// An adoption leaves a topic behind if a client has taken its name.
+    TakenNameIsNoError,
+    /// `adopt` drops an offset beyond the end of the copy.
+    OffsetBeyondCopyIsDropped,
+    /// A copied offset stays when the source deletes it.
+    DeletedGroupStays,
+    /// `finish` lists the topics and their partitions only at its start.
+    FinishListsOnce,
+    /// `create` neither pauses commits nor looks for them.
+    CutIgnoresCommits,
+}
+
+impl Mutant {
+    /// Whether the running command has this bug.
+    #[cfg(feature = "mutants")]
+    pub(crate) fn is_on(self) -> bool {
+        crate::host::current().mutant() == Some(self)
+    }
+
+    #[cfg(not(feature = "mutants"))]
+    pub(crate) fn is_on(self) -> bool {
+        false
+    }
+}

@@ -1,0 +1,73 @@
+//! A user who loses the source with all its disks, and brings a tiered topic back from its objects.
+
+use crate::agenda::{MS, SECOND};
+use crate::image::Image;
+use crate::ledger::{CLICKS, ORDERS, Record};
+use crate::owner::Owner;
+use crate::process::{self, Fate};
+use crate::promise::Promise;
+use crate::round::Round;
+use crate::simulation::{Simulation, Verdict};
+use crate::sites::{SOURCE, TARGET};
+use ottla_store::{Listed, SegmentObject};
+use std::rc::Rc;
+
+pub async fn run(it: &Rc<Simulation>) -> Verdict {
+    let mut owner = Owner::start(it, true).await;
+    for _ in 0..2 {
+        it.site(SOURCE).world.store().delay_us_max = it.pick(&[MS, 200 * MS]);
+        it.start_traffic(SECOND, 10, false);
+        Round::draw(it).play(&[], Some(&mut owner)).await;
+        it.sleep(SECOND).await;
+    }
+    it.count("lost sources");
+    drop(owner);
+    let objects = std::mem::take(&mut it.site(SOURCE).world.store().objects);
+    it.store.lock().unwrap().objects = objects;
+    it.wipe(SOURCE);
+    let (topic, partitions) = it.pick(&[(ORDERS, crate::statements::PARTITIONS), (CLICKS, 1)]);
+    let reach = format!("--bootstrap-server {} --patience-ms 3000", it.address(TARGET));
+    let line = format!("tiered recover --from s3://tiers --topic {topic} --partitions {partitions} {reach}");
+    for _ in 0..2 {
+        for ran in Round::draw(it).play(&vec![line.clone(); 1 + it.index(2)], None).await.iter().filter(|ran| ran.is_ok()) {
+            check(it, topic).await.map_err(|why| ran.blame(why))?;
+        }
+    }
+    let ran = process::run(it, &line, Fate::default()).await;
+    it.sleep(20 * MS).await;
+    // The loss may have cut an upload short.
+    let is_excused = ran.said.contains("the objects have gaps") || (0..partitions).all(|number| uploaded(it, topic, number) == 0);
+    let verdict =
+        if ran.is_ok() { check(it, topic).await } else { is_excused.then_some(()).ok_or("the faults have ended".to_owned()) };
+    verdict.map_err(|why| ran.blame(why))
+}
+
+/// The end of a partition's objects.
+fn uploaded(it: &Simulation, topic: &str, partition: i32) -> i64 {
+    let (store, folder) = (it.store.lock().unwrap(), format!("/{topic}-{partition}."));
+    let listed = store.objects.keys().filter(|name| name.contains(&folder)).map(|name| Listed { name: name.clone(), length: 0 });
+    listed.filter_map(|listed| SegmentObject::parse(&listed)).map(|object| object.end_offset).max().unwrap_or(0)
+}
+
+/// The copy has the uploaded records, and no aborted one. It may lack each writer's last transaction, whose marker was not uploaded.
+async fn check(it: &Simulation, topic: &'static str) -> Verdict {
+    let image = Image::read(it, TARGET, |name| name == topic).await?;
+    let (ledger, logs) = (&it.ledger.borrow(), image.logs.get(topic).ok_or("the topic refuses producers")?);
+    let values = Promise { ledger, image: &image, topics: [topic].into(), suffix: "", time_us: 0..u64::MAX }.check_origins()?;
+    for (partition, log) in (0..).zip(logs) {
+        let end = uploaded(it, topic, partition);
+        if log.end < end {
+            return Err(format!("partition {partition} ends at offset {}, and its objects at {end}", log.end));
+        }
+        for has_group in [false, true] {
+            let writes = ledger.writes.iter().filter(|write| write.offset.is_some() == has_group && write.time_us.end < u64::MAX);
+            let is_uploaded = |it: &&Record| (it.topic, it.partition) == (topic, partition) && it.offset < Some(end);
+            let firsts = writes.filter_map(|write| write.records.iter().find(is_uploaded));
+            if let Some(record) = firsts.rev().skip(1).find(|record| !values.contains(&record.value.unwrap())) {
+                return Err(format!("the copy lacks {record:?}"));
+            }
+        }
+    }
+    it.count("checked recoveries");
+    Ok(())
+}
