@@ -5,11 +5,13 @@
 
 use super::cache::{Cache, Content, ObjectKey};
 use super::index::{ObjectRow, RemoteIndex};
+use super::upload::whole_batches;
 use crate::ids::{LogId, Offset};
 use crate::log::{AbortedTransaction, RecordRun, RemoteLog, RemoteSegment};
 use crate::protocol::ErrorCode;
 use crate::record::{BatchHeader, filler, shown_filler};
 use crate::time::Instant;
+use bytes::Bytes;
 use core::cell::{RefCell, RefMut};
 
 /// A consumer's next objects that load while it reads one. One connection to S3 gives less than 100 MB/s.
@@ -143,7 +145,8 @@ impl RemoteReader {
             self.cache().release(key);
         }
         let aborted = self.with_index(now, tier, segment, |index| index.aborted_within(from, end))?;
-        Ok(RemoteRecords { run: RecordRun { slices: vec![bytes.slice(start..stop)], bytes: stop - start }, aborted })
+        let slices = without_unmarked(tier.log, bytes.slice(start..stop), &aborted);
+        Ok(RemoteRecords { run: RecordRun { bytes: slices.iter().map(Bytes::len).sum(), slices }, aborted })
     }
 
     fn read_ahead(&self, now: Instant, tier: Tier<'_>, from: Offset) -> Option<()> {
@@ -166,4 +169,22 @@ fn in_place_of_lost(log: &RemoteLog, from: Offset) -> Option<RemoteRecords> {
     let end = lost.end.min(segment.end).min(Offset(from.0.saturating_add(i32::MAX.into())));
     let batch = shown_filler(&filler(from..end, segment.epoch_first, BatchHeader::SIZE)?)?;
     Some(RemoteRecords { run: RecordRun { bytes: batch.len(), slices: vec![batch] }, aborted: Vec::new() })
+}
+
+/// Empties the batches of aborted transactions whose markers are given up. In a copy of the log, such as a backup, they would share
+/// the outcome of their producers' next transactions.
+fn without_unmarked(log: &RemoteLog, batches: Bytes, aborted: &[AbortedTransaction]) -> Vec<Bytes> {
+    let unmarked: Vec<_> = aborted.iter().filter(|aborted| log.given_up_at(aborted.marker).is_some()).collect();
+    if unmarked.is_empty() {
+        return vec![batches];
+    }
+    let (mut rest, mut slices) = (batches.clone(), Vec::new());
+    for batch in whole_batches(&batches) {
+        let is_of =
+            |it: &&AbortedTransaction| it.producer_id == batch.producer_id && (it.first..it.marker).contains(&batch.base_offset);
+        let empty = || shown_filler(&filler(batch.base_offset..batch.end_offset, batch.term.leader_epoch(), BatchHeader::SIZE)?);
+        let whole = rest.split_to(batch.length);
+        slices.push(unmarked.iter().any(is_of).then(empty).flatten().unwrap_or(whole));
+    }
+    slices
 }

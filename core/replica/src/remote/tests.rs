@@ -5,7 +5,7 @@ use super::index::{ObjectRow, RemoteIndex};
 use super::layout::checksum;
 use super::*;
 use crate::ids::{ClusterBirth, Index, LeaderEpoch, LogId, Offset, Term};
-use crate::limits::{REMOTE_CACHE_BYTES_MAX, REMOTE_LOADS_MAX, REMOTE_OBJECTS_CACHED_MAX, REMOTE_SEGMENTS_MAX};
+use crate::limits::{REMOTE_CACHE_BYTES_MAX, REMOTE_FLAWS_MAX, REMOTE_LOADS_MAX, REMOTE_OBJECTS_CACHED_MAX, REMOTE_SEGMENTS_MAX};
 use crate::log::{AbortedTransaction, ProducerRules, ProducerTable, RemoteCommand, RemoteLog, RemoteSegment, SegmentId};
 use crate::log::{decode_producers, encode_producers, test_batch};
 use crate::mutant::Mutant;
@@ -66,6 +66,15 @@ fn ranges_that_are_given_up_merge_are_stored_and_end_with_their_records() {
     assert_eq!(RemoteLog::decode(&log.encode()).as_ref(), Some(&log));
     log.apply(Index(7), RemoteCommand::Start(Offset(14)));
     assert_eq!(log.encode()[0], 1);
+}
+
+#[test]
+fn a_partition_gives_up_no_range_beyond_its_limit() {
+    let (mut log, end) = (RemoteLog::EMPTY.clone(), 2 * i64::try_from(REMOTE_FLAWS_MAX).unwrap());
+    let losses = (0..=end).step_by(2).map(|first| RemoteCommand::GiveUp(Offset(first), Offset(first + 1)));
+    (1..).zip([add(0, end + 1)].into_iter().chain(losses)).for_each(|(index, command)| log.apply(Index(index), command));
+    assert_eq!((log.given_up.len(), log.may_give_up(), log.given_up_at(Offset(end))), (REMOTE_FLAWS_MAX, false, None));
+    assert_eq!(RemoteLog::decode(&log.encode()), Some(log));
 }
 
 #[test]

@@ -47,14 +47,13 @@ impl Broker {
         self.tiering.flaws.rules = rules;
     }
 
-    /// The offsets of an object, while consumers need it.
+    /// The offsets of an object, as far as consumers need it. The local log may have the later ones.
     fn needed_offsets(&self, key: &ObjectKey) -> Option<Range<Offset>> {
         let (remote, raft) = (self.local.partitions.get(key.log_id)?.remote().log, self.local.replicas.group(key.log_id)?);
         let segment = remote.after(key.segment.base).first().filter(|segment| segment.id == key.segment)?;
         let offsets = key.offsets().unwrap_or_else(|| segment.offsets());
-        let offsets = offsets.start.max(remote.start)..offsets.end;
-        let is_remote = segment.id.base.max(remote.start) < raft.log().log_start();
-        (is_remote && !offsets.is_empty() && !remote.is_given_up(&offsets)).then_some(offsets)
+        let offsets = offsets.start.max(remote.start)..offsets.end.min(raft.log().log_start());
+        (!offsets.is_empty() && !remote.is_given_up(&offsets)).then_some(offsets)
     }
 
     /// Takes the result of a consumer's read, or of a check.

@@ -120,6 +120,11 @@ impl Broker {
         // If damage has cost the list an entry, the objects may be the last copy of their records.
         let is_remote = remote.covers(id.base);
         let is_local = (raft.log().log_start()..=raft.high_watermark()).contains(&id.base);
-        id.base < remote.start || (is_remote || is_local) && !mutant.is(Mutant::OrphansKept)
+        // So may those of a segment that waits for another upload, if its local copy turns out to be damaged.
+        let is_due = self.tier_settings(partition).is_some_and(|settings| settings.is_copied())
+            && raft.log().ends_after(id.base).next().is_some()
+            && !remote.is_full()
+            && !mutant.is(Mutant::OwnUploadSwept);
+        id.base < remote.start || (is_remote || is_local && !is_due) && !mutant.is(Mutant::OrphansKept)
     }
 }

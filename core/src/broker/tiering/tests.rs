@@ -33,6 +33,7 @@ struct World {
     /// The signs of life that the broker has written since it deleted the last one.
     signs: usize,
     is_away: bool,
+    refuses_writes: bool,
     refuses_deletions: bool,
 }
 
@@ -41,7 +42,7 @@ impl World {
     fn new(partitions: i32) -> World {
         let mut rig = Rig::with_raft(&BROKER, RaftSettings { segment_bytes_cap: 9_800, ..RaftSettings::default() });
         rig.topic("t", partitions, &TIERED);
-        World { rig, objects: SortedMap::new(), signs: 0, is_away: false, refuses_deletions: false }
+        World { rig, objects: SortedMap::new(), signs: 0, is_away: false, refuses_writes: false, refuses_deletions: false }
     }
 
     /// Offsets 0 to 11 are remote, and 12 is local.
@@ -64,6 +65,7 @@ impl World {
             let (folder, mut result) = (format!("{name}/"), StoreResult::Done);
             match action {
                 _ if self.is_away => result = StoreResult::Failed("away".into()),
+                StoreAction::Put(_) if self.refuses_writes => result = StoreResult::Failed("denied".into()),
                 StoreAction::Put(_) if name.ends_with("/alive/1/sign") => self.signs += 1,
                 StoreAction::Delete if name.ends_with("/alive/1") => self.signs = 0,
                 StoreAction::Put(parts) => _ = self.objects.insert(name, parts.concat().into()),

@@ -35,7 +35,7 @@ impl Broker {
         let [having, failing] = [Finding::Good, Finding::Unknown].map(|wanted| inquiry.brokers(|finding| finding == wanted));
         let lacking = inquiry.brokers(lacks);
         let watch = self.watch_stores(log_id)?;
-        watch.vouched = inquiry.brokers(|finding| finding == Finding::Good || lacks(finding) && lacks(own));
+        watch.vouched = if having.is_empty() && failing.is_empty() { lacking.clone() } else { having.clone() };
         let had_doubt = watch.doubt.take_if(|doubt| doubt.segment.id == inquiry.segment.id).is_some();
         // For a proof, only the leader has read the bytes.
         let is_nowhere = failing.is_empty() && (having.is_empty() || own == Finding::Damaged && inquiry.aim == Aim::Proof);
@@ -93,10 +93,15 @@ impl Broker {
                      are gone, `ottla damage give-up --force` has the broker upload them again.",
                 );
             }
+            _ if is_local && raft.log().holes().iter().any(|hole| hole.end.offset > segment.id.base) => {
+                return Some("An object is missing or damaged. Its next upload waits for the repair of damaged local records.");
+            }
             _ if is_local => RemoteCommand::Forget(segment.id.base),
             None => return Some("An object is missing or damaged, and the disks have only a part of its segment."),
-            Some(_) if inquiry.findings.len() < self.witnesses_needed(raft) => {
-                return Some("No other broker runs that could look for the object in its own store.");
+            Some(_) if raft.members().brokers().any(|broker| !inquiry.findings.contains_key(&broker)) => {
+                return Some(
+                    "A replica is away, and its store may have the object. Start it, or move the partition off its broker.",
+                );
             }
             Some(_) if !remote.may_give_up() => {
                 return Some("The partition has given up too many ranges. Delete its old records.");
@@ -119,13 +124,13 @@ impl Broker {
             );
             self.tiering.health.note_stall(now, line, &mut self.notices);
             self.tiering.copies.abandon(log_id);
-            let watch = self.watch_stores(log_id)?;
-            (watch.forgetting, watch.proven) = (index, Offset(0));
         }
+        let watch = self.watch_stores(log_id)?;
+        (watch.forgetting, watch.proven) = (index, Offset(0));
         None
     }
 
-    /// Whether an entry waits that takes segments off the list. An upload or a proof would rely on them.
+    /// Whether an entry waits that takes segments off the list or gives records up. An upload or a proof would rely on them.
     pub(super) fn is_forgetting(&self, log_id: LogId) -> bool {
         let applied = self.served(log_id).map(|(partition, _)| partition.remote().log.applied);
         self.watched(log_id).is_some_and(|watch| Some(watch.forgetting) > applied)

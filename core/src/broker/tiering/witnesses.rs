@@ -36,12 +36,12 @@ pub(super) struct Watch {
     pub(super) proven: Offset,
     /// The greatest value that `proven` has had. An entry may be deleting the local copies before it.
     pub(super) released: Offset,
-    /// Brokers that saw at least as much as the leader in the last inquiry.
+    /// Brokers that saw as much as any other in the last inquiry.
     pub(super) vouched: Vec<BrokerId>,
     pub(super) doubt: Option<Doubt>,
     /// An offset in each object that the operator has asked to give up.
     pub(super) orders: SortedSet<Offset>,
-    /// The entry that takes segments off the list. No upload begins before it is applied.
+    /// The entry that takes segments off the list, or gives records up. No upload or proof begins before it is applied.
     pub(super) forgetting: Index,
 }
 
@@ -165,6 +165,8 @@ impl Broker {
         let Some(proven) = self.watch_stores(log_id).map(|watch| watch.proven) else { return Offset(0) };
         let Some((partition, raft)) = self.served(log_id) else { return Offset(0) };
         let remote = partition.remote().log;
+        // Replicas may cut their segments elsewhere. A remote segment that is partly local could not be uploaded again.
+        let wanted = remote.after(wanted).first().map_or(wanted, |segment| segment.id.base.min(wanted));
         let reached = proven.max(raft.proposed_start()).max(remote.start);
         let reached = remote.given_up_at(reached).map_or(reached, |lost| lost.end);
         let is_free = self.watched(log_id).is_some_and(|watch| watch.inquiry.is_none() && watch.doubt.is_none());

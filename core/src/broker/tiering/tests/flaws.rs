@@ -2,8 +2,11 @@
 
 use super::{World, first_offset, set};
 use crate::api::damage::{DamageOrder, DamageReport, DamagedPlace};
-use crate::raft::ScrubRules;
-use crate::record::{BatchBuilder, BatchHeader};
+use crate::ids::Offset;
+use crate::limits::REMOTE_CHECK_READS_MAX;
+use crate::raft::{Proposal, ScrubRules};
+use crate::record::{BatchBuilder, BatchHeader, EndMarker};
+use crate::remote::StoreAction;
 use bytes::Bytes;
 
 impl World {
@@ -138,6 +141,60 @@ fn an_only_replica_keeps_its_segments_while_its_store_is_empty() {
     world.give_up_all();
     world.run(1_000);
     assert_eq!((world.offsets([-4]), world.consumed()), ([12], Vec::from_iter(0..13)));
+}
+
+#[test]
+fn the_checks_of_a_silent_store_are_bounded_and_go_on_when_it_answers() {
+    let mut world = World::new(12);
+    assert_eq!(set(&mut world.rig, "local.retention.bytes=-2"), None);
+    (0..60).for_each(|number| world.put(number % 12, 0, BatchBuilder::new()));
+    world.run(1_000);
+    assert_eq!(set(&mut world.rig, "local.retention.bytes=1"), None);
+    (0..20).for_each(|_| world.rig.advance(50));
+    assert_eq!(world.rig.store.iter().filter(|it| matches!(it.action, StoreAction::Get(_))).count(), REMOTE_CHECK_READS_MAX);
+    world.run(1_000);
+    assert!((0..12).all(|partition| world.rig.segments_of("t", partition).len() == 1));
+}
+
+#[test]
+fn aborted_records_are_not_served_without_their_marker() {
+    let mut world = World::new(1);
+    world.put(0, 0, BatchBuilder::new());
+    (0..4).for_each(|sequence| world.put(0, 0, BatchBuilder::new().in_transaction(7, 0, sequence)));
+    world.rig.end_transaction("t", 0, EndMarker { producer_id: 7, producer_epoch: 0, coordinator_epoch: 0, is_commit: false });
+    (0..4).for_each(|_| world.put(0, 0, BatchBuilder::new()));
+    world.run(1_000);
+    world.take(3);
+    world.fetch(4);
+    assert_eq!(world.listed(), [(4, 7)]);
+    world.give_up_all();
+    assert_eq!(world.consumed(), [0, 7, 8, 9]);
+}
+
+#[test]
+fn records_that_are_still_local_are_never_given_up() {
+    let mut world = World::with_local_copies();
+    let log_id = world.rig.broker.local.partitions.iter().next().unwrap().log_id;
+    // Earlier releases could move the local start into a remote segment.
+    world.rig.broker.local.replicas.propose(log_id, vec![Proposal::LogStart(Offset(2))]).unwrap();
+    world.take(1);
+    assert_eq!(set(&mut world.rig, "local.retention.bytes=1"), None);
+    world.run(1_000);
+    let places = world.order(&DamageOrder::List(None));
+    assert!(places.len() == 1 && !places[0].is_lost, "{places:?}");
+    world.give_up_all();
+    assert_eq!((world.offsets([-4]), world.consumed()), ([2], Vec::from_iter(0..13)));
+}
+
+#[test]
+fn the_objects_of_forgotten_segments_stay_until_their_next_upload() {
+    let mut world = World::with_local_copies();
+    world.take(3);
+    assert_eq!(set(&mut world.rig, "local.retention.bytes=1"), None);
+    let before = world.objects.clone();
+    world.refuses_writes = true;
+    world.run(3_000);
+    assert_eq!((world.offsets([-5]), &world.objects), ([3], &before));
 }
 
 #[test]
