@@ -15,6 +15,7 @@ use crate::groups::keep_topics;
 use crate::host::{self, say};
 use crate::limits::CUT_ATTEMPTS_MAX;
 use crate::mutant::Mutant;
+use crate::origin::Origin;
 use crate::parallel::Threads;
 use crate::progress::{size, warn};
 use crate::topics::{Selection, Topic};
@@ -150,7 +151,7 @@ impl Create {
     async fn topics(&self, cluster: &mut Cluster) -> Result<Vec<Topic>> {
         let (topics, importing): (Vec<_>, Vec<_>) =
             cluster.topics(&self.selection).await?.into_values().partition(|topic| topic.import().is_none());
-        let is_recovering = |topic: &Topic| topic.import().is_some_and(|origin| origin.starts_with("tiered "));
+        let is_recovering = |topic: &Topic| matches!(topic.origin(), Some(Origin::Tiered { .. }));
         let restoring = importing.iter().filter(|topic| super::restore::backup_of(topic).is_some() || is_recovering(topic));
         let restoring = some_of(restoring.map(|topic| &topic.name));
         if !restoring.is_empty() && !Mutant::AnyClusterOwnsThePlace.is_on() {
