@@ -21,9 +21,10 @@ Examples:
 pub enum ClusterCommand {
     /// Show brokers, controllers, and partitions without a leader or with replicas out of sync.
     ///
-    /// The command exits with code 1 if no broker answers, the cluster has no controller, or a partition has no leader or has
-    /// lost records. It also exits with code 1 if a replica does not see its objects in tiered storage, or if your user lacks
-    /// the DESCRIBE permission on the cluster. An out-of-sync replica alone does not cause exit code 1.
+    /// The command exits with code 1 if no broker answers, the cluster has no controller, a disk is full, or a partition has no
+    /// leader, lost records, or replicas that differ without a majority. It also exits with code 1 if a replica does not see its
+    /// objects in tiered storage, or if your user lacks the DESCRIBE permission on the cluster. An out-of-sync replica alone
+    /// does not cause exit code 1.
     #[command(after_help = EXAMPLES)]
     Status {
         #[command(flatten)]
@@ -117,7 +118,7 @@ fn status(client: &mut Client) -> Result<(Report, bool), Failed> {
     let metadata = client.persist(|client| client.metadata(None))?;
     let online: BTreeSet<i32> = metadata.brokers.iter().map(|broker| broker.node_id).collect();
     let mut named = online.clone();
-    let damage = damage::glance(client, &metadata);
+    let (damage, full) = damage::glance(client, &metadata);
     let (mut partitions, mut short, mut leaderless) = (0usize, 0usize, 0usize);
     let mut troubled = Section::new("troubled partitions", &["topic", "partition", "trouble", "leader", "replicas", "in sync"]);
     for topic in &metadata.topics {
@@ -189,7 +190,12 @@ fn status(client: &mut Client) -> Result<(Report, bool), Failed> {
         report.add(places);
         damage::advise(&damage);
     }
-    Ok((report, quorum.is_some() && leaderless == 0 && !damage::has_loss(&damage)))
+    let has_space = full.is_empty();
+    if !has_space {
+        report.add(full);
+        eprintln!("A full data folder takes no records. Delete topics or records, lower a retention, or enlarge its volume.");
+    }
+    Ok((report, quorum.is_some() && leaderless == 0 && has_space && !damage::has_loss(&damage)))
 }
 
 fn controllers(quorum: &Quorum) -> Section {

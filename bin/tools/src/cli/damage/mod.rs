@@ -7,7 +7,7 @@ mod scrub;
 use super::output::{Cell, Report, Section};
 use super::{Failed, Print, Reach};
 use crate::client::{Client, Failure, Link, Security, Target, printable};
-use ottla_core::api::damage::{DamageOrder, DamageReport, DamagedPlace};
+use ottla_core::api::damage::{DamageOrder, DamageReport, DamagedPlace, full_folders};
 use ottla_core::protocol::messages::describe_configs::DescribeConfigsResponse;
 use ottla_core::protocol::messages::metadata::MetadataResponse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,6 +20,9 @@ const GLANCE: Duration = Duration::from_secs(2);
 
 const ONLY_KNOWN: &str =
     "A broker knows only the damage that it has read since its start. `ottla damage scrub` checks all files.";
+
+pub(super) const TIE_ADVICE: &str = "The replicas have different records, and no majority of them agrees. Start all their brokers. \
+    If that does not decide it, compare the files with `ottla log dump`, stop the broker with the wrong one, delete that file, and start it.";
 
 pub(super) const EXAMPLES: &str = "\
 Examples:
@@ -135,26 +138,39 @@ fn read(broker: i32, response: &DescribeConfigsResponse) -> Result<DamageReport,
 
 /// Asks one broker once, on a connection of its own.
 pub(super) fn report_at(broker: i32, address: &str, security: &Security, patience: Duration) -> Result<DamageReport, Failure> {
-    read(broker, &Link::connect(address, security, patience)?.ask(&DamageOrder::List(None).request(), patience)?)
+    read(broker, &answer_at(address, security, patience)?)
 }
 
-/// The reports of those brokers that give one at once.
-pub(super) fn glance(client: &mut Client, metadata: &MetadataResponse) -> Reports {
+fn answer_at(address: &str, security: &Security, patience: Duration) -> Result<DescribeConfigsResponse, Failure> {
+    Link::connect(address, security, patience)?.ask(&DamageOrder::List(None).request(), patience)
+}
+
+/// The reports of those brokers that give one at once, and a row for each of their data folders that is full.
+pub(super) fn glance(client: &mut Client, metadata: &MetadataResponse) -> (Reports, Section) {
+    let (answers, mut full) = (quick_answers(client, metadata), Section::new("full disks", &["broker", "full data folder"]));
+    for (broker, answer) in &answers {
+        let paths = answer.results.iter().flat_map(|result| full_folders(&result.configs));
+        paths.for_each(|path| full.row(vec![(*broker).into(), path.into()]));
+    }
+    (answers.iter().filter_map(|(broker, answer)| Some((*broker, read(*broker, answer).ok()?))).collect(), full)
+}
+
+fn quick_answers(client: &mut Client, metadata: &MetadataResponse) -> BTreeMap<i32, DescribeConfigsResponse> {
     // It is the bootstrap server, whose advertised address may be for another network.
     if let [only] = &metadata.brokers[..] {
-        let report = client.ask(Target::Any, &DamageOrder::List(None).request()).and_then(|answer| read(only.node_id, &answer));
-        return report.map(|report| (only.node_id, report)).into_iter().collect();
+        let answer = client.ask(Target::Any, &DamageOrder::List(None).request());
+        return answer.map(|answer| (only.node_id, answer)).into_iter().collect();
     }
     let (security, patience) = (client.security(), client.patience().min(GLANCE));
     std::thread::scope(|scope| {
         let start = |id: i32| {
             let address = client.address(id).ok()?;
-            let look = move || match report_at(id, &address, security, patience) {
+            let look = move || match answer_at(&address, security, patience) {
                 Err(Failure::Unreachable { .. }) => {
                     eprintln!("Broker {id} does not answer, so the command can't tell whether it has damaged records.");
                     None
                 }
-                report => Some((id, report.ok()?)),
+                answer => Some((id, answer.ok()?)),
             };
             std::thread::Builder::new().spawn_scoped(scope, look).ok()
         };
@@ -195,6 +211,7 @@ pub(super) fn places(reports: &Reports) -> Section {
 
 fn state(place: &DamagedPlace) -> &'static str {
     match (place.is_lost, place.is_remote()) {
+        _ if place.is_tie() => "differs",
         (true, _) => "lost",
         (false, true) => "unconfirmed",
         (false, false) => "repairing",
@@ -213,7 +230,7 @@ fn unplaced(report: &DamageReport) -> impl Iterator<Item = &(String, i32)> {
 
 /// Whether a broker has damage that no replica can repair, or trouble with remote objects.
 pub(super) fn has_loss(reports: &Reports) -> bool {
-    reports.values().flat_map(|report| &report.places).any(|place| place.is_lost || place.is_remote())
+    reports.values().flat_map(|report| &report.places).any(|place| place.is_lost || place.is_tie() || place.is_remote())
 }
 
 /// Says on standard error what the table leaves out, and what to do.
@@ -223,7 +240,10 @@ pub(super) fn advise(reports: &Reports) {
     }
     let (remote, local): (Vec<_>, Vec<_>) =
         reports.values().flat_map(|report| &report.places).partition(|place| place.is_remote());
-    if local.iter().any(|place| place.is_lost) {
+    if local.iter().any(|place| place.is_tie()) {
+        eprintln!("{TIE_ADVICE}");
+    }
+    if local.iter().any(|place| place.is_lost && !place.is_tie()) {
         eprintln!("No replica has the lost records. Restore their files from a backup, or run `ottla damage give-up`.");
     }
     let causes: BTreeSet<_> = remote.iter().filter(|place| !place.is_lost).filter_map(|place| place.refusal.as_deref()).collect();

@@ -35,6 +35,11 @@ impl Trouble {
                 format!("The remote store of broker {broker} has lost {} of {topic}-{partition}.", place.records()),
                 remedy,
             )
+        } else if place.is_tie() {
+            Trouble::new(
+                format!("The replicas of {topic}-{partition} differ at {}.", place.records()),
+                crate::cli::damage::TIE_ADVICE,
+            )
         } else if place.is_lost {
             let remedy = "See `ottla damage list`. Restore the file from a backup, or run `ottla damage give-up`.";
             Trouble::new(format!("{wrong} It has lost {}.", place.records()), remedy)
