@@ -86,20 +86,26 @@ impl Tools {
     }
 }
 
-/// Three controllers with volumes of these sizes in MiB. `fill` writes to the topic `large`, which broker 1 leads.
-fn each_deletion_frees(sizes: [u64; 3], fill: impl Fn(&Tools)) {
+/// Three controllers with volumes of these sizes in MiB, and the tools for the first one.
+fn three_brokers(sizes: [u64; 3]) -> ([Node; 3], [PathBuf; 3], Tools) {
     let ports = [1, 2, 3].map(|id| (id, free_port(), free_port()));
     let voters = ports.map(|(id, _, peers)| format!("{id}@127.0.0.1:{peers}")).join(",");
     let volumes = [1, 2, 3].map(|id| mount(folder(&format!("broker-{id}")).join("data"), sizes[id - 1]));
-    let mut nodes = ports.map(|(id, clients, peers)| {
+    let nodes = ports.map(|(id, clients, peers)| {
         let settings = format!(
             "node.id={id}\nlisteners=PLAINTEXT://127.0.0.1:{clients},CONTROLLER://127.0.0.1:{peers}\n{NO_HTTP}\
              controller.quorum.voters={voters}\nmin.insync.replicas=2\nottla.disk.reserve.bytes={RESERVE}\n\
-             log.retention.check.interval.ms=200\nottla.cluster.secret=only for the tests of full disks"
+             log.retention.check.interval.ms=200\noffsets.topic.num.partitions=3\ntransaction.state.log.num.partitions=3\n\
+             ottla.cluster.secret=only for the tests of full disks"
         );
         Node::start(&format!("broker-{id}"), &settings)
     });
-    let tools = Tools(format!("127.0.0.1:{}", ports[0].1));
+    (nodes, volumes, Tools(format!("127.0.0.1:{}", ports[0].1)))
+}
+
+/// `fill` writes to the topic `large`, which broker 1 leads.
+fn each_deletion_frees(sizes: [u64; 3], fill: impl Fn(&Tools)) {
+    let (mut nodes, volumes, tools) = three_brokers(sizes);
     let wait = || tools.run("cluster wait --brokers 3 --patience-ms 120000");
     let least_free = || volumes.iter().map(|volume| free_bytes(volume)).min().unwrap();
     let offsets = r#"{"version": 1, "partitions": [{"topic": "large", "partition": 0, "offset": -1}]}"#;
@@ -138,6 +144,43 @@ fn each_deletion_frees_a_full_follower() {
 #[test]
 fn each_deletion_frees_two_full_followers_that_are_controllers() {
     with_own_mounts(|| each_deletion_frees([64, 10, 8], |tools| tools.produce_until_refused("large")));
+}
+
+#[test]
+fn a_full_leader_hands_over_so_that_producers_and_groups_go_on() {
+    with_own_mounts(|| {
+        let (_nodes, volumes, tools) = three_brokers([16, 64, 64]);
+        let wait = || tools.run("cluster wait --brokers 3 --patience-ms 120000");
+        let elect = || tools.command("kafka-leader-election --election-type preferred --all-topic-partitions").output().unwrap();
+        let led_by_first = || tools.run("kafka-topics --describe").matches("Leader: 1\t").count();
+        // These groups have their offsets in all three partitions.
+        let commit = |offset: u32| {
+            for group in ["a", "b", "c"] {
+                tools.run(&format!(
+                    "kafka-consumer-groups --group {group} --topic orders --reset-offsets --to-offset {offset} --execute"
+                ));
+            }
+        };
+        wait();
+        tools.run("kafka-topics --create --topic orders --replica-assignment 1:2:3");
+        tools.produce("orders", 2, 120_000).unwrap();
+        commit(1);
+        let leads_again = || elect().status.success() && led_by_first() == 2;
+        eventually(|| "broker 1 does not lead `orders` and a partition of the offsets".into(), leads_again);
+
+        let ballast = volumes[0].join("ballast");
+        fs::write(&ballast, vec![1; usize::try_from(free_bytes(&volumes[0]) - RESERVE + MIB / 4).unwrap()]).unwrap();
+        eventually(|| "broker 1 still leads".into(), || led_by_first() == 0);
+        tools.produce("orders", 2, 120_000).unwrap();
+        commit(3);
+        let status = tools.command("cluster status").output().unwrap();
+        assert!(status.status.code() == Some(1) && text(&status).contains(&*volumes[0].to_string_lossy()), "{}", text(&status));
+        assert!(!elect().status.success() && led_by_first() == 0);
+
+        fs::remove_file(ballast).unwrap();
+        eventually(|| "broker 1 does not lead again".into(), leads_again);
+        tools.run("cluster status");
+    });
 }
 
 #[test]

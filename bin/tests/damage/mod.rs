@@ -1,5 +1,6 @@
 //! Tests real brokers whose files are damaged. This file has their cluster.
 
+mod comparison;
 mod loss;
 mod repair;
 mod sectors;

@@ -2,7 +2,7 @@
 
 use super::*;
 
-fn lead_from_disk(cluster: &mut Cluster) {
+pub(super) fn lead_from_disk(cluster: &mut Cluster) {
     cluster.restart();
     cluster.until("broker 1 leads", || {
         cluster.kafka("kafka-leader-election --election-type preferred --all-topic-partitions");
