@@ -41,7 +41,7 @@ impl Threads {
                 locked(&done).push((number, result));
             }
         };
-        host::together((0..self.count().min(items.len())).map(|_| task(&run)).collect()).await;
+        host::together((0..self.count().min(items.len())).map(|_| task(run)).collect()).await;
         let mut done = std::mem::take(&mut *locked(&done));
         done.sort_by_key(|(number, _)| *number);
         done.into_iter().map(|(_, result)| result).collect()
