@@ -57,9 +57,18 @@ pub(crate) struct Logged {
     topics: SortedMap<(Text, Text, i32), TopicId>,
     /// The newest generation of each group that committed before the log had it.
     early: SortedMap<Text, i32>,
+    /// The leader epoch of the last batch.
+    epoch: i32,
 }
 
 impl Logged {
+    /// A batch of this leader epoch follows. A new coordinator gives the number of a generation that is not in the log to another one.
+    pub(super) fn enter(&mut self, epoch: i32) {
+        if std::mem::replace(&mut self.epoch, epoch) != epoch {
+            self.early.clear();
+        }
+    }
+
     /// A classic group ends, or changes its protocol.
     pub(super) fn ended(&mut self, group: &Text) {
         self.early.remove(group);

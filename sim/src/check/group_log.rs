@@ -96,7 +96,8 @@ impl GroupHistory {
             log.shares.verdict()?;
             log.pending.verdict()?;
             let (mut recorded, mut logged) = (Recorded::default(), Logged::default());
-            for (batch, of_streams) in &log.batches {
+            for (batch, of_streams, epoch) in &log.batches {
+                logged.enter(*epoch);
                 for record in of_streams {
                     recorded.threads.record(record)?;
                     if let Some(record) = as_consumer_record(record, lives, topics) {
@@ -148,7 +149,7 @@ pub(crate) struct GroupLog {
     groups: Groups,
     shares: super::share_log::ShareLog,
     /// The records, by batch.
-    batches: Vec<(Vec<Record>, Vec<StreamsRecord>)>,
+    batches: Vec<(Vec<Record>, Vec<StreamsRecord>, i32)>,
     pending: Pending,
 }
 
@@ -187,7 +188,7 @@ impl GroupLog {
                     self.pending.committed(header.producer_id, &records);
                 } else {
                     self.pending.plain(&records);
-                    self.batches.push((records, of_streams));
+                    self.batches.push((records, of_streams, header.partition_leader_epoch.0));
                 }
             }
             self.next = Index(self.next.0 + 1);
