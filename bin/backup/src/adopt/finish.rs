@@ -2,7 +2,7 @@
 //! undone. The command may run beside `ottla adopt`, because an import takes each batch once.
 
 use super::copier::{Copier, Share, shares};
-use super::offsets::{marked, remove_gone, unmark};
+use super::offsets::{marked, opened, remove_gone, restore_final, undo_late_turn, unmark};
 use super::survey::{Clusters, NOTHING_ADOPTED, Options, Pair, REMEDY, Survey, ids, or_nothing, origin};
 use crate::cluster::{Cluster, Extents};
 use crate::error::{Result, some_of};
@@ -59,8 +59,15 @@ impl Finish {
         let mut compacted = survey.partitions();
         compacted.retain(|(pair, _)| pair.original.is_compacted() && !self.skip_verify);
         super::status::require_equal(&self.options, &compacted).await?;
+        let opened = some_of(opened(&mut clusters.target, &self.options, &survey).await?);
+        if !opened.is_empty() {
+            return Err(format!("another `ottla adopt finish` has opened these topics meanwhile: {opened}").into());
+        }
         self.active.check("in Ottla", &remove_gone(&mut clusters.target, &groups, &survey).await?)?;
-        self.active.check("in Ottla", &clusters.target.set_offsets(&marked(groups.clone())).await?)?;
+        let in_use = clusters.target.set_offsets(&marked(groups.clone())).await;
+        // Another `finish` may still have overtaken this one.
+        undo_late_turn(clusters, &self.options, &survey, &[&groups]).await?;
+        self.active.check("in Ottla", &in_use?)?;
         copy_the_rest(clusters).await?;
         threads
             .map(&partitions, || self.options.clusters(), async |clusters, at| end_import(clusters, at, extents[at].end).await)
@@ -68,9 +75,11 @@ impl Finish {
         self.require_no_change(clusters, &survey, &extents, &groups).await?;
         self.active.check("in Ottla", &clusters.target.set_offsets(&groups).await?)?;
         clusters.target.open(&survey.followed.iter().map(|pair| pair.copy.name.as_str()).collect::<Vec<_>>()).await?;
-        self.require_no_change(clusters, &survey, &extents, &groups)
-            .await
-            .map_err(|error| format!("the topics are open, but may lack the newest records or offsets: {error}"))?;
+        let settled = async {
+            restore_final(&mut clusters.target, &groups, &survey).await?;
+            self.require_no_change(clusters, &survey, &extents, &groups).await
+        };
+        settled.await.map_err(|error| format!("the topics are open, but may lack the newest records or offsets: {error}"))?;
         say!("{} topics and {} groups have moved. Start the clients with Ottla's address.", survey.followed.len(), groups.len());
         Ok(())
     }

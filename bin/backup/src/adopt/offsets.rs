@@ -48,6 +48,9 @@ pub(super) async fn follow(clusters: &mut Clusters, options: &Options, survey: &
         let later = clusters.survey(&options.selection).await?;
         keep_offsets(&mut gone, |_, at, _| later.follows(&at.topic));
     }
+    if !opened(&mut clusters.target, options, survey).await?.is_empty() {
+        return Ok(Vec::new());
+    }
     let mut in_use = remove(&mut clusters.target, &gone, &groups, &present).await?;
     keep_offsets(&mut groups, |id, at, (offset, _)| {
         let is_dropped = |end: &i64| *offset > *end && Mutant::OffsetBeyondCopyIsDropped.is_on();
@@ -57,29 +60,69 @@ pub(super) async fn follow(clusters: &mut Clusters, options: &Options, survey: &
         let own = present.get(id).and_then(|own| own.offset(at));
         own.is_none_or(|(own, metadata)| *own < *offset || (original < *own && metadata.starts_with(MARK)))
     });
-    if !groups.is_empty() {
-        in_use.extend(clusters.target.set_offsets(&marked(groups)).await?);
-        in_use.extend(undo_late_turn(clusters, options, survey).await?);
+    if groups.is_empty() && gone.is_empty() {
+        return Ok(in_use);
     }
+    let groups = marked(groups);
+    let written = clusters.target.set_offsets(&groups).await;
+    in_use.extend(undo_late_turn(clusters, options, survey, &[&groups, &gone]).await?);
+    in_use.extend(written?);
     Ok(in_use)
 }
 
-/// Gives the offsets of the source back to topics that `finish` has opened while this turn wrote older ones.
-async fn undo_late_turn(clusters: &mut Clusters, options: &Options, survey: &Survey) -> Result<Vec<String>> {
-    let mut opened = clusters.target.topics(&options.selection).await?;
-    opened.retain(|name, copy| survey.follows(name) && origin(copy).is_none());
+/// The topics that a `finish` has opened since the survey.
+pub(super) async fn opened(target: &mut Cluster, options: &Options, survey: &Survey) -> Result<BTreeSet<String>> {
+    let copies = target.topics(&options.selection).await?.into_values();
+    Ok(copies.filter(|copy| survey.follows(&copy.name) && origin(copy).is_none()).map(|copy| copy.name).collect())
+}
+
+/// Gives the offsets of the source back to topics that a `finish` has opened while this command wrote or removed older ones.
+pub(super) async fn undo_late_turn(
+    clusters: &mut Clusters,
+    options: &Options,
+    survey: &Survey,
+    touched: &[&Groups],
+) -> Result<Vec<String>> {
+    let opened = opened(&mut clusters.target, options, survey).await?;
     if opened.is_empty() {
         return Ok(Vec::new());
     }
-    let mut late = clusters.target.retry(async |target| target.groups(Pending::Ignore).await).await?;
-    keep_offsets(&mut late, |_, at, (_, metadata)| opened.contains_key(at.topic.as_str()) && metadata.starts_with(MARK));
+    let present = clusters.target.retry(async |target| target.groups(Pending::Ignore).await).await?;
+    let is_late = |id: &str, at: &TopicPartition| {
+        let mut own = touched.iter().filter_map(|groups| groups.get(id)?.offset(at)).map(|(offset, _)| offset);
+        let is_late = match present.get(id).and_then(|group| group.offset(at)) {
+            Some((offset, metadata)) => metadata.starts_with(MARK) || (present[id].is_share && own.any(|own| own == offset)),
+            None => own.next().is_some(),
+        };
+        is_late && opened.contains(at.topic.as_str())
+    };
+    let all = touched.iter().copied().chain([&present]).flatten();
+    let late: BTreeSet<_> = all.filter(|(id, group)| group.places().any(|(at, _)| is_late(id, &at))).map(|(id, _)| id).collect();
     if late.is_empty() {
         return Ok(Vec::new());
     }
     let groups = clusters.source.retry(async |source| source.groups(Pending::Ignore).await).await;
-    let mut groups = groups.map_err(|error| format!("{error}; these groups may repeat records: {}", some_of(late.keys())))?;
-    keep_offsets(&mut groups, |id, at, _| late.get(id).is_some_and(|group| group.offset(at).is_some()));
-    clusters.target.set_offsets(&groups).await
+    let mut groups = groups.map_err(|error| format!("{error}; these groups may repeat records: {}", some_of(late)))?;
+    let mut gone = lacking(&present, &groups, survey);
+    keep_offsets(&mut gone, |id, at, _| is_late(id, at));
+    let mut in_use = remove(&mut clusters.target, &gone, &groups, &present).await?;
+    keep_offsets(&mut groups, |id, at, _| is_late(id, at));
+    in_use.extend(clusters.target.set_offsets(&groups).await?);
+    Ok(in_use)
+}
+
+/// Undoes the turns of other commands between the last offsets of `finish` and the opening. Those see no open topic yet.
+pub(super) async fn restore_final(target: &mut Cluster, finals: &Groups, survey: &Survey) -> Result<()> {
+    let present = target.retry(async |target| target.groups(Pending::Ignore).await).await?;
+    let mut gone = lacking(&present, finals, survey);
+    keep_offsets(&mut gone, |_, _, (_, metadata)| metadata.starts_with(MARK));
+    remove(target, &gone, finals, &present).await?;
+    let mut older = finals.clone();
+    keep_offsets(&mut older, |id, at, (last, _)| {
+        let own = present.get(id).and_then(|group| group.offset(at));
+        own.is_none_or(|(own, metadata)| metadata.starts_with(MARK) || (present[id].is_share && own < last))
+    });
+    target.set_offsets(&older).await.map(drop)
 }
 
 /// Removes the copied offsets that the source lacks. Returns the groups that are in use.
