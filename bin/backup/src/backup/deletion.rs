@@ -7,6 +7,7 @@
 //!
 //! A command writes a note, checks its lock, deletes these objects, and then deletes the note. So the next owner of the lock finds a note
 //! for each request that may still be on its way. The objects of such notes are *doomed*, and no new backup uses their names.
+//! The client of a bucket repeats a request that gets no answer. So there, a note that is about to expire replaces the first one.
 
 use super::lock::put_empty;
 use super::manifest::Manifest;
@@ -15,12 +16,14 @@ use crate::error::Result;
 use crate::host::{self, say};
 use crate::limits::MANIFEST_BYTES_MAX;
 use crate::mutant::Mutant;
-use ottla_store::{BACKUPS, StoreError};
+use ottla_store::{BACKUPS, Place, StoreError};
 use std::collections::BTreeSet;
 
 const OBJECTS_PER_NOTE: usize = 1_000;
 /// An interrupted deletion leaves one note. Another deletion removes it after 30 days.
 const NOTE_MS: i64 = 30 * 86_400_000;
+/// A bucket may get a request so long after its client has given it up, and has repeated it with success.
+const RETRY_MS: i64 = 3_600_000;
 
 /// The names of doomed objects, some without their folders.
 #[derive(Debug)]
@@ -57,6 +60,10 @@ impl Repository {
             rest = &rest[names.len()..];
             self.check_lock().await?;
             self.store.delete(names).await?;
+            if !matches!(self.store.place(), Place::Folder(_)) {
+                let aged = format!("{BACKUPS}/deletions/{}-{:016x}", host::unix_ms() - NOTE_MS + RETRY_MS, host::random()? >> 64);
+                self.store.put(&aged, vec![names.join("\n").into()]).await?;
+            }
             self.store.delete(&[note]).await?;
         }
         let old = self.notes().await?.into_iter().filter(|(_, time_ms)| host::unix_ms().saturating_sub(*time_ms) > NOTE_MS);
