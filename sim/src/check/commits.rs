@@ -62,7 +62,7 @@ pub(crate) struct Logged {
 }
 
 impl Logged {
-    /// A batch of this leader epoch follows. A new coordinator gives the number of a generation that is not in the log to another one.
+    /// A batch of this leader epoch follows. A new coordinator reuses the number of a generation that is not in the log.
     pub(super) fn enter(&mut self, epoch: i32) {
         if std::mem::replace(&mut self.epoch, epoch) != epoch {
             self.early.clear();

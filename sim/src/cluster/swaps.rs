@@ -1,4 +1,5 @@
-//! Puts a batch of another partition in the place of a replica's own one. It has the same offset, epoch and length, and a valid CRC.
+//! Puts a batch of another partition in the place of a replica's own one. It has the same offset, epoch and length, and a
+//! valid CRC.
 
 use super::{Cluster, broker_id};
 use crate::batch::crc32c;

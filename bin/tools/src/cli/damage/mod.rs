@@ -22,7 +22,8 @@ const ONLY_KNOWN: &str =
     "A broker knows only the damage that it has read since its start. `ottla damage scrub` checks all files.";
 
 pub(super) const TIE_ADVICE: &str = "The replicas have different records, and no majority of them agrees. Start all their brokers. \
-    If that does not decide it, compare the files with `ottla log dump`, stop the broker with the wrong one, delete that file, and start it.";
+    If that does not decide it, compare the files with `ottla log dump`, stop the broker with the wrong one, \
+    delete that file, and start it.";
 
 pub(super) const EXAMPLES: &str = "\
 Examples:
