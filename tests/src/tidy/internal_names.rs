@@ -27,8 +27,9 @@ pub const OTHER_LITERALS: &[(&str, &str)] = &[
 ];
 
 /// Calls that create a topic, a group or a transactional id.
-const CREATIONS: [&str; 9] = [
+const CREATIONS: [&str; 10] = [
     ".create_topic(",
+    ".create_topic_async(",
     "CreateTopicsRequest {",
     ".create_if_missing(",
     "Transactional {",
