@@ -7,6 +7,7 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
 
 /// The times of ListOffsets for the first local record and the last remote one.
 pub(super) const EARLIEST_LOCAL: i64 = -4;
@@ -388,6 +389,29 @@ fn the_objects_of_a_cluster_that_runs_elsewhere_are_never_deleted() {
     drop(running);
     has(&place.run(Some(&drill), &format!("{delete} --task-interval-ms 1"), 0), &["Watching for", "recovered yes"]);
     assert!(!place.clusters().contains(&birth));
+}
+
+#[test]
+fn objects_stay_if_their_recovered_topic_is_deleted_during_the_watch() {
+    let place = Place::new("watch-place");
+    let (old, new) = (place.cluster("watch-old"), place.cluster("watch-new"));
+    create_tiered(&old, "t", "a b");
+    drop(old);
+    let birth = place.clusters().remove(0);
+    place.run(Some(&new), "recover --topic t --config remote.storage.enable=false", 0);
+    place.age_signs(&birth);
+    let (own, before) = (place.0.join("tiered").join(&birth), place.objects());
+    // The command watches for three periods.
+    fs::write(own.join("alive/1/sign"), "4000 0").unwrap();
+    let mut command = new.command(&["tiered", "orphans", "--lost-cluster", &birth, "--delete", "--from"]);
+    let watching = command.arg(&place.0).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let signal = |name: &str| assert!(Command::new("kill").args([name, &watching.id().to_string()]).status().unwrap().success());
+    wait_until("the bait", || own.join("bait.0/bait").exists());
+    signal("-STOP");
+    let deleted = new.tool(&words("topic delete t"));
+    signal("-CONT");
+    has(&printed(&watching.wait_with_output().unwrap(), 1), &["has just changed"]);
+    assert!(deleted.status.success() && place.objects() == before);
 }
 
 #[test]

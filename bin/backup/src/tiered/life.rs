@@ -48,12 +48,15 @@ impl<'a> Life<'a> {
     /// Fails if the cluster runs. `interval` is the time between the looks of brokers that write no signs.
     pub(super) async fn require_lost(&self, interval: Duration) -> Result<()> {
         let bait = format!("{}/{BAIT}", cluster_folder(self.birth));
-        self.store.put(&bait, vec![Bytes::from_static(b"A running broker deletes this.\n")]).await?;
+        // In a full place, brokers can't renew their signs. They still sweep, and an empty bait still fits.
+        let is_full = self.store.put(&bait, vec![Bytes::from_static(b"A running broker deletes this.\n")]).await.is_err();
+        if is_full {
+            self.store.put(&bait, Vec::new()).await?;
+        }
         let (first, cluster) = (self.signs().await?, format!("{:016x}", self.birth.0));
-        let wait = first.values().filter_map(|bytes| Sign::decode(bytes)).map(silence_needed).max().unwrap_or_else(|| {
-            say!(
-                "Cluster {cluster} has no signs of life, as before its upgrade. Such a cluster shows itself only when it sweeps."
-            );
+        let signs = first.values().filter(|_| !is_full).filter_map(|bytes| Sign::decode(bytes));
+        let wait = signs.map(silence_needed).max().unwrap_or_else(|| {
+            say!("Cluster {cluster} has no signs of life, as before its upgrade or in a full place. It shows itself only when it sweeps.");
             interval.saturating_mul(LOOKS_UNTIL_SWEEP).saturating_add(DELAY)
         });
         say!("Watching for {} s whether cluster {cluster} still runs.", wait.as_secs());

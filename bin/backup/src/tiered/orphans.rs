@@ -113,17 +113,14 @@ impl Orphans {
                 continue;
             }
             let (first, bytes) = (&folders[0], logs.iter().map(|(_, segments)| segments.bytes()).fold(0, u64::saturating_add));
-            let state = match witness.judge(first, &logs).await? {
-                State::Differs | State::Unknown if self.abandon.contains(&first.topic) => State::Abandoned,
-                state @ (State::Recovered | State::Abandoned | State::InUse | State::Differs | State::Unknown) => state,
-            };
+            let state = self.state(&mut witness, first, &logs).await?;
             let deletes = self.delete && matches!(state, State::Recovered | State::Abandoned);
             if deletes && lost.is_none() {
                 lost.insert(Life::of(&store, &first.cluster)?).require_lost(Duration::from_millis(self.task_interval_ms)).await?;
-                // A recovery may have begun meanwhile.
+                // A recovery may have begun meanwhile, or a user may have deleted the recovered topic.
                 witness = Witness::new(&store, witness.cluster).await?;
-                if witness.is_reading(first) {
-                    return Err(format!("a recovery of {} has just begun, so nothing was deleted", first.topic).into());
+                if !matches!(self.state(&mut witness, first, &logs).await?, State::Recovered | State::Abandoned) {
+                    return Err(format!("the cluster's topic {} has just changed, so nothing was deleted", first.topic).into());
                 }
             }
             if deletes {
@@ -153,6 +150,13 @@ impl Orphans {
             return Err(format!("the objects of {kept} topic(s) may be needed, and stay; {ways}").into());
         }
         Ok(())
+    }
+
+    async fn state(&self, witness: &mut Witness<'_>, first: &Folder, logs: &Generation<'_>) -> Result<State> {
+        Ok(match witness.judge(first, logs).await? {
+            State::Differs | State::Unknown if self.abandon.contains(&first.topic) => State::Abandoned,
+            state @ (State::Recovered | State::Abandoned | State::InUse | State::Differs | State::Unknown) => state,
+        })
     }
 }
 
