@@ -110,9 +110,12 @@ impl Broker {
         reply: ReplyTo,
         client: &Client,
         job: Box<CoordinatorJob>,
-        questions: Questions,
+        mut questions: Questions,
         out: &mut Outputs,
     ) {
+        if crate::api::import::is_late(&self.local.view_for(now, reply), client.id.as_deref(), &job) {
+            questions.iter_mut().for_each(|(log_id, _)| *log_id = log_id.and(Err(ErrorCode::PolicyViolation)));
+        }
         let open = self.changes.is_change(reply.connection, &job).then(|| {
             let groups = questions.first().and_then(|(log_id, _)| self.groups(log_id.ok()?));
             Changes::of_groups(&self.local.view_of(now, reply), client.address, &job, groups)
