@@ -5,6 +5,8 @@ use crate::backup::{
 };
 use crate::broker::{Broker, Process};
 use ottla_client::{Committed, Committer, Target, TopicPartition};
+use ottla_core::api::import::IMPORT_CLIENT_ID;
+use ottla_core::protocol::ErrorCode;
 use ottla_core::protocol::messages::offset_fetch;
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
@@ -17,6 +19,32 @@ fn follow(source: &Broker, target: &Broker, partitions: usize) -> Process {
     let status = || String::from_utf8(target.tool(&words("adopt status")).stdout).unwrap();
     wait_until("the copy catches up", || status().matches("caught up").count() == partitions);
     process
+}
+
+#[test]
+fn a_stalled_command_changes_no_offset_of_an_open_topic() {
+    let (source, target) = (start("adopt-late"), start("adopt-late-target"));
+    source.print(&words("topic create orders --partitions 1"));
+    source.feed(&["produce", "orders"], "a\nb\nc\n");
+    drop(follow(&source, &target, 1));
+    let (mut stalled, at) = (connect(&target).named(IMPORT_CLIENT_ID), TopicPartition::new(&"orders".into(), 0));
+    let offsets = |offset| [(at.clone(), Committed::at(offset))].into();
+    stalled.commit("billing", Committer::OUTSIDE, &offsets(1)).unwrap();
+    wait_until("the finish", || target.tool(&words(FINISH)).status.success());
+    let mut consumer = connect(&target);
+    consumer.commit("billing", Committer::OUTSIDE, &offsets(3)).unwrap();
+    consumer.alter_share_offsets("workers", &[(at.clone(), 3)].into()).unwrap();
+
+    let outcomes = [
+        stalled.commit("billing", Committer::OUTSIDE, &offsets(1)),
+        stalled.delete_offsets("billing", &[at.clone()].into()).map(drop),
+        stalled.delete_group("billing"),
+        stalled.alter_share_offsets("workers", &[(at.clone(), 1)].into()),
+        stalled.delete_share_offsets("workers", &[at.topic.clone()].into()).map(drop),
+    ];
+    assert_eq!(outcomes.map(|outcome| outcome.is_err_and(|failure| failure.is(ErrorCode::PolicyViolation))), [true; 5]);
+    assert_eq!(consumer.committed("billing", None).unwrap()[&at].offset, 3);
+    assert_eq!(consumer.share_offsets("workers").unwrap()[&at].start, Some(3));
 }
 
 #[test]

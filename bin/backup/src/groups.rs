@@ -4,7 +4,7 @@
 //! that with the epochs of the new cluster, and take the difference for a truncation.
 
 use crate::cluster::{Cluster, passing};
-use crate::error::{Result, some_of};
+use crate::error::{Error, Result, some_of};
 use crate::progress::warn;
 use crate::topics::{Selection, Topic};
 use ottla_client::{Failure, LATEST, Target, TopicPartition};
@@ -93,6 +93,14 @@ pub(crate) fn keep_offsets(groups: &mut Groups, mut is_kept: impl FnMut(&str, &T
 fn check(code: i16, group: &str) -> Result<()> {
     let gone = [ErrorCode::GroupIdNotFound, ErrorCode::UnknownTopicOrPartition, ErrorCode::UnknownTopicId].map(ErrorCode::code);
     if gone.contains(&code) { Ok(()) } else { Ok(Failure::check(code, None, || format!("the offsets of group {group}"))?) }
+}
+
+/// Explains why a coordinator has refused to change the offsets of a group.
+pub(crate) fn explain_refusal(error: Error, group: &str) -> Error {
+    if error.is(ErrorCode::PolicyViolation) {
+        return format!("another command has opened the topics meanwhile, so group {group} keeps its offsets").into();
+    }
+    error
 }
 
 /// The option `--ignore-active-groups`.
@@ -231,7 +239,7 @@ impl Cluster {
                 .await;
             match outcome {
                 Err(error) if IN_USE.into_iter().any(|code| error.is(code)) => in_use.push(id.clone()),
-                outcome => outcome?,
+                outcome => outcome.map_err(|error| explain_refusal(error, id))?,
             }
         }
         Ok(in_use)

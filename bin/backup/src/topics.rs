@@ -1,10 +1,11 @@
 //! Reads the topics of a cluster with their settings, and selects among them.
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, passing};
 use crate::error::Result;
-use ottla_client::{Failure, TopicPartition};
+use ottla_client::{Failure, Target, TopicPartition};
 use ottla_core::config::{IMPORT_SETTING, Source};
 use ottla_core::controller::is_internal_topic;
+use ottla_core::protocol::messages::metadata::MetadataRequest;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -91,6 +92,29 @@ impl Cluster {
     /// The selected topics by name, without those of coordinators. Retries.
     pub(crate) async fn topics(&mut self, selection: &Selection) -> Result<BTreeMap<String, Topic>> {
         self.retry(async |cluster| cluster.describe(None, selection).await).await
+    }
+
+    /// The same, but no broker that answers knows a further topic or partition. One that is cut off from the controller has an old list.
+    pub(crate) async fn newest_topics(&mut self, selection: &Selection) -> Result<BTreeMap<String, Topic>> {
+        let request = MetadataRequest { topics: None, allow_auto_topic_creation: false, ..Default::default() };
+        self.retry(async |cluster| {
+            let mut lists = Vec::new();
+            for broker in cluster.brokers().await? {
+                let answer = cluster.client.ask_async(Target::Broker(broker), &request).await;
+                lists.extend(answer.into_iter().flat_map(|answer| answer.topics).filter(|topic| !topic.is_internal));
+            }
+            let topics = cluster.describe(None, selection).await?;
+            let unknown = lists.iter().filter_map(|listed| Some((listed.name.as_deref()?, listed))).find(|(name, listed)| {
+                let is_known =
+                    |own: &Topic| own.id == listed.topic_id.to_string() && own.partitions().count() >= listed.partitions.len();
+                selection.has(name) && !is_internal_topic(name) && !topics.get(*name).is_some_and(is_known)
+            });
+            match unknown {
+                Some((name, _)) => Err(passing(format_args!("topic {name}, about which the brokers disagree"))),
+                None => Ok(topics),
+            }
+        })
+        .await
     }
 
     /// One topic. Retries, also while it is unknown.

@@ -2,7 +2,7 @@
 //! undone. The command may run beside `ottla adopt`, because an import takes each batch once.
 
 use super::copier::{Copier, Share, shares};
-use super::offsets::{marked, opened, remove_gone, restore_final, undo_late_turn, unmark};
+use super::offsets::{marked, opened, remove_gone, restore_final, unmark};
 use super::survey::{Clusters, NOTHING_ADOPTED, Options, Pair, REMEDY, Survey, ids, or_nothing, origin};
 use crate::cluster::{Cluster, Extents};
 use crate::error::{Result, some_of};
@@ -64,10 +64,7 @@ impl Finish {
             return Err(format!("another `ottla adopt finish` has opened these topics meanwhile: {opened}").into());
         }
         self.active.check("in Ottla", &remove_gone(&mut clusters.target, &groups, &survey).await?)?;
-        let in_use = clusters.target.set_offsets(&marked(groups.clone())).await;
-        // Another `finish` may still have overtaken this one.
-        undo_late_turn(clusters, &self.options, &survey, &[&groups]).await?;
-        self.active.check("in Ottla", &in_use?)?;
+        self.active.check("in Ottla", &clusters.target.set_offsets(&marked(groups.clone())).await?)?;
         copy_the_rest(clusters).await?;
         threads
             .map(&partitions, || self.options.clusters(), async |clusters, at| end_import(clusters, at, extents[at].end).await)
@@ -76,7 +73,8 @@ impl Finish {
         self.active.check("in Ottla", &clusters.target.set_offsets(&groups).await?)?;
         clusters.target.open(&survey.followed.iter().map(|pair| pair.copy.name.as_str()).collect::<Vec<_>>()).await?;
         let settled = async {
-            restore_final(&mut clusters.target, &groups, &survey).await?;
+            let target = &mut Cluster::new(self.options.reach.client());
+            self.active.check("in Ottla", &restore_final(target, &groups, &survey).await?)?;
             self.require_no_change(clusters, &survey, &extents, &groups).await
         };
         settled.await.map_err(|error| format!("the topics are open, but may lack the newest records or offsets: {error}"))?;
@@ -106,7 +104,8 @@ impl Finish {
     /// Fails if either cluster has other topics than in the survey, or the source has other partitions or settings.
     async fn require_same_topics(&self, clusters: &mut Clusters, survey: &Survey) -> Result<()> {
         let selection = &self.options.selection;
-        let (mut originals, own_ids) = (clusters.source.topics(selection).await?, ids(&clusters.target.topics(selection).await?));
+        let (mut originals, own_ids) =
+            (clusters.source.newest_topics(selection).await?, ids(&clusters.target.topics(selection).await?));
         let mut changed = Vec::new();
         for before in survey.originals() {
             let now = originals.remove(&before.name).map(|now| Topic { replicas: before.replicas, ..now });

@@ -1,12 +1,13 @@
 //! Keeps the offsets of groups in Ottla like those of the source.
 //!
 //! Consumers may read the copies and commit offsets of their own. So until the topics open, the metadata of a copied offset begins
-//! with [`MARK`]. Only such an offset goes back, or goes away when the source no longer has it.
+//! with [`MARK`]. Only such an offset goes back, or goes away when the source no longer has it. Once a topic is open, the brokers refuse
+//! the importer.
 
 use super::survey::{Clusters, Options, Survey, keeps_id, origin};
 use crate::cluster::{Cluster, Offsets};
 use crate::error::{Result, some_of};
-use crate::groups::{Groups, IN_USE, Pending, keep_offsets};
+use crate::groups::{Groups, IN_USE, Pending, explain_refusal, keep_offsets};
 use crate::mutant::Mutant;
 use crate::progress::warn;
 use ottla_client::TopicPartition;
@@ -60,13 +61,7 @@ pub(super) async fn follow(clusters: &mut Clusters, options: &Options, survey: &
         let own = present.get(id).and_then(|own| own.offset(at));
         own.is_none_or(|(own, metadata)| *own < *offset || (original < *own && metadata.starts_with(MARK)))
     });
-    if groups.is_empty() && gone.is_empty() {
-        return Ok(in_use);
-    }
-    let groups = marked(groups);
-    let written = clusters.target.set_offsets(&groups).await;
-    in_use.extend(undo_late_turn(clusters, options, survey, &[&groups, &gone]).await?);
-    in_use.extend(written?);
+    in_use.extend(clusters.target.set_offsets(&marked(groups)).await?);
     Ok(in_use)
 }
 
@@ -76,53 +71,20 @@ pub(super) async fn opened(target: &mut Cluster, options: &Options, survey: &Sur
     Ok(copies.filter(|copy| survey.follows(&copy.name) && origin(copy).is_none()).map(|copy| copy.name).collect())
 }
 
-/// Gives the offsets of the source back to topics that a `finish` has opened while this command wrote or removed older ones.
-pub(super) async fn undo_late_turn(
-    clusters: &mut Clusters,
-    options: &Options,
-    survey: &Survey,
-    touched: &[&Groups],
-) -> Result<Vec<String>> {
-    let opened = opened(&mut clusters.target, options, survey).await?;
-    if opened.is_empty() {
-        return Ok(Vec::new());
-    }
-    let present = clusters.target.retry(async |target| target.groups(Pending::Ignore).await).await?;
-    let is_late = |id: &str, at: &TopicPartition| {
-        let mut own = touched.iter().filter_map(|groups| groups.get(id)?.offset(at)).map(|(offset, _)| offset);
-        let is_late = match present.get(id).and_then(|group| group.offset(at)) {
-            Some((offset, metadata)) => metadata.starts_with(MARK) || (present[id].is_share && own.any(|own| own == offset)),
-            None => own.next().is_some(),
-        };
-        is_late && opened.contains(at.topic.as_str())
-    };
-    let all = touched.iter().copied().chain([&present]).flatten();
-    let late: BTreeSet<_> = all.filter(|(id, group)| group.places().any(|(at, _)| is_late(id, &at))).map(|(id, _)| id).collect();
-    if late.is_empty() {
-        return Ok(Vec::new());
-    }
-    let groups = clusters.source.retry(async |source| source.groups(Pending::Ignore).await).await;
-    let mut groups = groups.map_err(|error| format!("{error}; these groups may repeat records: {}", some_of(late)))?;
-    let mut gone = lacking(&present, &groups, survey);
-    keep_offsets(&mut gone, |id, at, _| is_late(id, at));
-    let mut in_use = remove(&mut clusters.target, &gone, &groups, &present).await?;
-    keep_offsets(&mut groups, |id, at, _| is_late(id, at));
-    in_use.extend(clusters.target.set_offsets(&groups).await?);
-    Ok(in_use)
-}
-
-/// Undoes the turns of other commands between the last offsets of `finish` and the opening. Those see no open topic yet.
-pub(super) async fn restore_final(target: &mut Cluster, finals: &Groups, survey: &Survey) -> Result<()> {
+/// Undoes the turns of other commands between the last offsets of `finish` and the opening. Returns the groups that are in use.
+/// `target` must be no importer.
+pub(super) async fn restore_final(target: &mut Cluster, finals: &Groups, survey: &Survey) -> Result<Vec<String>> {
     let present = target.retry(async |target| target.groups(Pending::Ignore).await).await?;
     let mut gone = lacking(&present, finals, survey);
     keep_offsets(&mut gone, |_, _, (_, metadata)| metadata.starts_with(MARK));
-    remove(target, &gone, finals, &present).await?;
+    let mut in_use = remove(target, &gone, finals, &present).await?;
     let mut older = finals.clone();
     keep_offsets(&mut older, |id, at, (last, _)| {
         let own = present.get(id).and_then(|group| group.offset(at));
         own.is_none_or(|(own, metadata)| metadata.starts_with(MARK) || (present[id].is_share && own < last))
     });
-    target.set_offsets(&older).await.map(drop)
+    in_use.extend(target.set_offsets(&older).await?);
+    Ok(in_use)
 }
 
 /// Removes the copied offsets that the source lacks. Returns the groups that are in use.
@@ -173,7 +135,7 @@ async fn remove(target: &mut Cluster, gone: &Groups, originals: &Groups, present
             Err(failure) if failure.is(ErrorCode::GroupSubscribedToTopic) || IN_USE.iter().any(|code| failure.is(*code)) => {
                 in_use.push(id.clone());
             }
-            Err(failure) => return Err(failure.into()),
+            Err(failure) => return Err(explain_refusal(failure.into(), id)),
         }
     }
     Ok(in_use)

@@ -21,7 +21,7 @@ use crate::progress::{size, warn};
 use crate::topics::{Selection, Topic};
 use ottla_core::protocol::ErrorCode;
 use ottla_tools::cli::Reach;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, UNIX_EPOCH};
 
 /// The command takes the cut after a pass that is this short, or after so many passes.
@@ -149,8 +149,12 @@ impl Create {
 
     /// The selected topics, ascending.
     async fn topics(&self, cluster: &mut Cluster) -> Result<Vec<Topic>> {
-        let (topics, importing): (Vec<_>, Vec<_>) =
-            cluster.topics(&self.selection).await?.into_values().partition(|topic| topic.import().is_none());
+        self.open_topics(cluster.topics(&self.selection).await?)
+    }
+
+    /// Leaves out those that are being adopted. Fails if one is being restored.
+    fn open_topics(&self, all: BTreeMap<String, Topic>) -> Result<Vec<Topic>> {
+        let (topics, importing): (Vec<_>, Vec<_>) = all.into_values().partition(|topic| topic.import().is_none());
         let is_recovering = |topic: &Topic| matches!(topic.origin(), Some(Origin::Tiered { .. }));
         let restoring = importing.iter().filter(|topic| super::restore::backup_of(topic).is_some() || is_recovering(topic));
         let restoring = some_of(restoring.map(|topic| &topic.name));
@@ -200,7 +204,8 @@ impl Create {
         let cut = Cut::take(cluster, &topics).await?;
         cut.check_commits(cluster).await?;
         // A transaction before the cut may have written to a topic that is newer than the list.
-        if !self.topics(cluster).await?.iter().map(|topic| &topic.id).eq(topics.iter().map(|topic| &topic.id)) {
+        let newest = cluster.newest_topics(&self.selection).await?;
+        if !self.open_topics(newest)?.iter().map(|topic| &topic.id).eq(topics.iter().map(|topic| &topic.id)) {
             return Err("a topic was created or deleted".into());
         }
         if !self.pass(copier, &topics, &cut.extents).await? {

@@ -36,17 +36,28 @@ pub async fn run(it: &Rc<Simulation>) -> Verdict {
     let ran = process::run(it, &line, Fate::default()).await;
     it.sleep(20 * MS).await;
     // The loss may have cut an upload short.
-    let is_excused = ran.said.contains("the objects have gaps") || (0..partitions).all(|number| uploaded(it, topic, number) == 0);
+    let is_cut = ran.said.contains("the objects have gaps") && (0..partitions).any(|number| has_hole(it, topic, number));
+    let is_excused = is_cut || (0..partitions).all(|number| uploaded(it, topic, number) == 0);
     let verdict =
         if ran.is_ok() { check(it, topic).await } else { is_excused.then_some(()).ok_or("the faults have ended".to_owned()) };
     verdict.map_err(|why| ran.blame(why))
 }
 
-/// The end of a partition's objects.
-fn uploaded(it: &Simulation, topic: &str, partition: i32) -> i64 {
+fn objects(it: &Simulation, topic: &str, partition: i32) -> Vec<SegmentObject> {
     let (store, folder) = (it.store.lock().unwrap(), format!("/{topic}-{partition}."));
     let listed = store.objects.keys().filter(|name| name.contains(&folder)).map(|name| Listed { name: name.clone(), length: 0 });
-    listed.filter_map(|listed| SegmentObject::parse(&listed)).map(|object| object.end_offset).max().unwrap_or(0)
+    listed.filter_map(|listed| SegmentObject::parse(&listed)).collect()
+}
+
+/// The end of a partition's objects.
+fn uploaded(it: &Simulation, topic: &str, partition: i32) -> i64 {
+    objects(it, topic, partition).iter().map(|object| object.end_offset).max().unwrap_or(0)
+}
+
+/// Whether an offset before that end is in no object.
+fn has_hole(it: &Simulation, topic: &str, partition: i32) -> bool {
+    let objects = objects(it, topic, partition);
+    (0..uploaded(it, topic, partition)).any(|offset| !objects.iter().any(|it| (it.base_offset..it.end_offset).contains(&offset)))
 }
 
 /// The copy has the uploaded records, and no aborted one. It may lack each writer's last transaction, whose marker was not uploaded.

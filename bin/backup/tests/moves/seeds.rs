@@ -77,8 +77,9 @@ fn random_seeds_find_each_deliberate_bug() {
         let (mutant, first, symptom) = bugs[number];
         let find = |seed| {
             let why = simulate(Options { host: World::Heap, seed, mutant: Some(mutant), is_printing: false }).err()?;
-
-            why.contains(symptom).then(|| format!("{mutant:?} dies in seed {seed}: {why}"))
+            let is_the_bug =
+                why.contains(symptom) && simulate(Options { host: World::Heap, seed, mutant: None, is_printing: false }).is_ok();
+            is_the_bug.then(|| format!("{mutant:?} dies in seed {seed}: {why}"))
         };
         (first..2_000).step_by(2).find_map(find).ok_or(mutant)
     };
