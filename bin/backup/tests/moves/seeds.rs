@@ -63,15 +63,16 @@ fn a_command_keeps_its_promise_under_madsim() {
 
 #[test]
 fn random_seeds_find_each_deliberate_bug() {
+    // To save time, each search begins at the first seed that has found its bug. After a change of the draws, it goes on from there.
     let bugs = [
-        (Mutant::AnyClusterOwnsThePlace, 0, "of another cluster"),
-        (Mutant::NoLock, 0, "lacks the object"),
-        (Mutant::CutIgnoresCommits, 0, "transaction"),
-        (Mutant::CopyGetsNewId, 1, "the query"),
-        (Mutant::TakenNameIsNoError, 1, "copy"),
-        (Mutant::OffsetBeyondCopyIsDropped, 1, "stays at"),
+        (Mutant::AnyClusterOwnsThePlace, 6, "of another cluster"),
+        (Mutant::NoLock, 188, "lacks the object"),
+        (Mutant::CutIgnoresCommits, 148, "transaction"),
+        (Mutant::CopyGetsNewId, 15, "the query"),
+        (Mutant::TakenNameIsNoError, 15, "as Edition"),
+        (Mutant::OffsetBeyondCopyIsDropped, 31, "stays at"),
         (Mutant::DeletedGroupStays, 1, "billing"),
-        (Mutant::FinishListsOnce, 1, "the copy has None"),
+        (Mutant::FinishListsOnce, 139, "the copy has None"),
     ];
     let search = |number: usize| {
         let (mutant, first, symptom) = bugs[number];
