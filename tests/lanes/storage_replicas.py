@@ -1,6 +1,7 @@
 """Checks of the lane `storage`: brokers notice wrong batches, bad tiered objects, wrong tier folders and full disks."""
 import json
 import os
+import re
 import shutil
 import time
 from pathlib import Path
@@ -155,7 +156,12 @@ def with_bad_objects(site: Site) -> tuple[Cluster, list[range]]:
 
 def the_scrub_finds_missing_and_damaged_tiered_objects(site: Site) -> None:
     cluster, gaps = with_bad_objects(site)
-    attempt(cluster, "damage scrub").expect_failure("the scrub", "orders", f" {gaps[0][0]} ", f" {gaps[1][-1]}")
+    scrub = attempt(cluster, "damage scrub")
+    scrub.expect_failure("the scrub")
+    # A range may also have readable records.
+    rows = re.findall(r"^orders +0 +\w+ +(\d+) +(\d+)", scrub.text, re.MULTILINE)
+    named = {at for first, last in rows for at in range(int(first), int(last) + 1)}
+    expect(all(named.issuperset(gap) for gap in gaps), f"the scrub does not name {gaps}: {scrub.text}")
 
 
 def a_stuck_consumer_shows_in_the_status_until_the_objects_are_given_up(site: Site) -> None:
