@@ -355,7 +355,9 @@ fn a_scrub_names_the_remote_records_that_no_consumer_can_read() {
     fs::remove_dir_all(&segments[4]).unwrap();
     // On a busy machine, a slow object looks like a missing one.
     wait_until("exactly these ranges", || {
-        scrub(&broker, "--patience-ms 2000", 1).contains("LAST OFFSET t 0 damaged 0 0 t 0 unavailable 4 4")
+        let said = scrub(&broker, "--patience-ms 2000", 1);
+        assert!(!said.contains("no damaged places"), "{said}");
+        said.contains("LAST OFFSET t 0 damaged 0 0 t 0 unavailable 4 4")
     });
     scrub(&broker, "--disks-only", 0);
     for command in ["damage list", "cluster status"] {

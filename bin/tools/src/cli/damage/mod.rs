@@ -99,13 +99,15 @@ impl Brokers {
         let reports = look(&mut client, &online, &mut report)?;
         let mut is_remote_whole = true;
         if !reports.is_empty() {
-            report.add(places(&reports));
             // The damage of the files is shown even if this part fails.
             let remote = if reads_remote { remote::scrub(&mut client, self.broker) } else { Ok(None) };
-            let remote = remote.map(|section| {
-                is_remote_whole = section.as_ref().is_none_or(Section::is_empty);
-                section.into_iter().for_each(|section| report.add(section));
-            });
+            is_remote_whole = remote.iter().flatten().all(Section::is_empty);
+            // An empty table would tell a person that nothing is damaged.
+            let places = places(&reports);
+            if is_remote_whole || !places.is_empty() || self.print.output != super::output::Format::Table {
+                report.add(places);
+            }
+            let remote = remote.map(|section| section.into_iter().for_each(|section| report.add(section)));
             self.print.report(&report)?;
             advise(&reports);
             remote?;
