@@ -98,7 +98,10 @@ class ExpiringKeys:
     """Temporary keys of MinIO. They last for at least 15 minutes there, so the proxy ends them earlier."""
 
     def __init__(self, site: Site, *, has_key_file: bool) -> None:
-        self.site, self.has_key_file, self.expired, self.token = site, has_key_file, set[str](), ""
+        self.site, self.has_key_file, self.token = site, has_key_file, ""
+        # Old keys still serve the requests that were under way: those of a command with one partition, or those of a broker too.
+        self.under_way = 16 if has_key_file else 3
+        self.expired: dict[str, int] = {}
         self.renew()
         site.proxy.rule = self.rule
 
@@ -114,11 +117,13 @@ class ExpiringKeys:
     def rule(self, request: Request) -> tuple[int, str] | None:
         """Each object with records that is written or read renews the keys. The old ones then end."""
         token = request.headers["x-amz-security-token"]
-        if token in self.expired or not token:
+        if token in self.expired:
+            self.expired[token] += 1
+        if not token or self.expired.get(token, 0) > self.under_way:
             return 400, "ExpiredToken"
         if request.path.endswith(".log") and token == self.token:
             self.renew()
-            self.expired.add(token)
+            self.expired[token] = 0
         return None
 
 
