@@ -35,8 +35,10 @@ pub async fn run(it: &Rc<Simulation>) -> Verdict {
     }
     let ran = process::run(it, &line, Fate::default()).await;
     it.sleep(20 * MS).await;
-    // The loss may have cut an upload short.
-    let is_cut = ran.said.contains("the objects have gaps") && (0..partitions).any(|number| has_hole(it, topic, number));
+    // The loss may have cut an upload short, even after its index.
+    let is_missing = |name: &str| name.starts_with("tiered/") && !it.store.lock().unwrap().objects.contains_key(name);
+    let has_gap = (0..partitions).any(|number| has_hole(it, topic, number)) || ran.said.split(' ').any(is_missing);
+    let is_cut = ran.said.contains("the objects have gaps") && has_gap;
     let is_excused = is_cut || (0..partitions).all(|number| uploaded(it, topic, number) == 0);
     let verdict =
         if ran.is_ok() { check(it, topic).await } else { is_excused.then_some(()).ok_or("the faults have ended".to_owned()) };
