@@ -195,7 +195,7 @@ fn status(client: &mut Client) -> Result<(Report, bool), Failed> {
         report.add(full);
         eprintln!("A full data folder takes no records. Delete topics or records, lower a retention, or enlarge its volume.");
     }
-    Ok((report, quorum.is_some() && leaderless == 0 && has_space && !damage::has_loss(&damage)))
+    Ok((report, quorum.is_some() && leaderless == 0 && has_space && !damage::needs_operator(&damage)))
 }
 
 fn controllers(quorum: &Quorum) -> Section {

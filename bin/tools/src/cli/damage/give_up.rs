@@ -24,6 +24,7 @@ pub struct GiveUp {
     #[arg(long)]
     yes: bool,
     /// Also give up damaged records that another replica may still have. Use it only if that replica's broker is gone for good.
+    /// It has no effect on objects in tiered storage.
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -43,7 +44,7 @@ impl GiveUp {
             if reports.values().all(is_clean) {
                 break;
             }
-            let due = |id: &i32| (*id, reports[id].places.iter().filter(|place| place.is_lost || self.force).collect::<Vec<_>>());
+            let due = |id: &i32| (*id, reports[id].places.iter().filter(|place| self.is_due(place)).collect::<Vec<_>>());
             let next = brokers.iter().filter(|id| !refusals.contains_key(*id)).map(due).find(|(_, places)| !places.is_empty());
             if let Some((broker, places)) = next {
                 self.confirm(&name, broker, &places, &mut agreed)?;
@@ -53,8 +54,7 @@ impl GiveUp {
                 }
                 moved_at = Instant::now();
             } else if reports.values().all(|report| report.replicas.is_empty())
-                && let Some(place) =
-                    reports.values().flat_map(|report| &report.places).find(|place| !place.is_lost && !self.force)
+                && let Some(place) = reports.values().flat_map(|report| &report.places).find(|place| !self.is_due(place))
             {
                 let cause = printable(place.refusal.as_deref().unwrap_or_default());
                 return Err(Failed(format!("the remote objects of {name} may still exist. {cause}")));
@@ -85,6 +85,10 @@ impl GiveUp {
         }
         let end = if agreed.is_empty() { format!(", so nothing was given up. {ONLY_KNOWN}") } else { " any more.".to_owned() };
         self.print.acknowledge(&format!("The online replicas of {name} know of no damage{end}"), done)
+    }
+
+    fn is_due(&self, place: &DamagedPlace) -> bool {
+        place.is_lost || (self.force && !place.is_remote())
     }
 
     fn list(&self) -> DamageOrder {

@@ -232,7 +232,7 @@ fn unplaced(report: &DamageReport) -> impl Iterator<Item = &(String, i32)> {
 }
 
 /// Whether a broker has damage that no replica can repair, or trouble with remote objects.
-pub(super) fn has_loss(reports: &Reports) -> bool {
+pub(super) fn needs_operator(reports: &Reports) -> bool {
     reports.values().flat_map(|report| &report.places).any(|place| place.is_lost || place.is_tie() || place.is_remote())
 }
 
