@@ -49,12 +49,12 @@ Examples:
 pub enum TieredCommand {
     /// List the partitions that have objects in a place, of all clusters. The command needs no cluster.
     #[command(after_help = "Example:\n  ottla tiered list --from s3://my-bucket/production")]
-    List(List),
+    List(Survey),
     /// Read all objects in a place, and name each missing or damaged one. The command needs no cluster.
     ///
     /// It exits with code 1 if it finds damage, or no object at all.
     #[command(after_help = "Example:\n  ottla tiered verify --from s3://my-bucket/production --topic orders")]
-    Verify(verify::Verify),
+    Verify(Survey),
     /// Bring a topic of a lost cluster back from its objects, with the same offsets.
     ///
     /// The command never overwrites a topic, and never changes the objects. If it is interrupted, run it again. Records that were
@@ -71,11 +71,12 @@ pub enum TieredCommand {
     Orphans(Box<orphans::Orphans>),
 }
 
+// The arguments of the commands that only read a place.
 #[derive(Debug, Args)]
-pub struct List {
+pub struct Survey {
     #[command(flatten)]
     source: Source,
-    /// Take only the cluster with this birth number.
+    /// Take only the cluster with this birth number, which `ottla tiered list` shows.
     #[arg(long, value_name = "BIRTH")]
     cluster: Option<String>,
     #[command(flatten)]
@@ -101,16 +102,16 @@ impl TieredCommand {
 
     async fn perform(self) -> Result<()> {
         match self {
-            TieredCommand::List(command) => command.run().await,
-            TieredCommand::Verify(command) => command.run().await,
+            TieredCommand::List(command) => command.list().await,
+            TieredCommand::Verify(command) => command.verify().await,
             TieredCommand::Recover(command) => command.run().await,
             TieredCommand::Orphans(command) => command.run().await,
         }
     }
 }
 
-impl List {
-    async fn run(self) -> Result<()> {
+impl Survey {
+    async fn list(self) -> Result<()> {
         let store = self.source.open(PATIENCE)?;
         let folders = selected(&store, self.cluster.as_deref(), &self.selection).await?;
         let rows = self

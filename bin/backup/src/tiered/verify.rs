@@ -1,33 +1,16 @@
 //! `ottla tiered verify`: reads all objects in a place, and needs no cluster.
 
-use super::folders::{Folder, Source, selected};
+use super::Survey;
+use super::folders::{Folder, selected};
 use super::segments::Segments;
 use super::walk::{Step, Walk, offsets_text};
 use crate::backup::repository::PATIENCE;
 use crate::error::Result;
 use crate::host::{self, Store, say};
-use crate::parallel::Threads;
 use crate::progress::{Progress, size, warn};
-use crate::topics::Selection;
 use ottla_store::StoreError;
-use ottla_tools::cli::Print;
 use ottla_tools::cli::output::{Report, Section};
 use std::ops::Range;
-
-#[derive(Debug, clap::Args)]
-pub struct Verify {
-    #[command(flatten)]
-    source: Source,
-    /// Take only the cluster with this birth number, which `ottla tiered list` shows.
-    #[arg(long, value_name = "BIRTH")]
-    cluster: Option<String>,
-    #[command(flatten)]
-    selection: Selection,
-    #[command(flatten)]
-    threads: Threads,
-    #[command(flatten)]
-    print: Print,
-}
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 struct Finding {
@@ -37,8 +20,8 @@ struct Finding {
     object: Option<String>,
 }
 
-impl Verify {
-    pub(super) async fn run(self) -> Result<()> {
+impl Survey {
+    pub(super) async fn verify(self) -> Result<()> {
         let (store, progress) = (self.source.open(PATIENCE)?, Progress::new("verified"));
         let folders = selected(&store, self.cluster.as_deref(), &self.selection).await?;
         let sizes =
