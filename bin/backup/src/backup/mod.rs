@@ -145,9 +145,10 @@ impl List {
 impl Verify {
     async fn run(self) -> Result<()> {
         let repository = self.source.open(PATIENCE)?;
-        let id = repository.choose(self.backup.as_deref()).await?;
+        let ids = repository.ids().await?;
+        let id = repository.choose(&ids, self.backup.as_deref())?;
         if self.backup.is_none() {
-            repository.doubt().await?.into_iter().for_each(warn);
+            repository.doubt(&ids).await?.into_iter().for_each(warn);
         }
         let (manifest, progress) = (repository.read(&id).await?, Progress::new("verified"));
         let objects: Vec<_> = manifest.objects().collect();
@@ -183,7 +184,7 @@ impl Verify {
 impl Delete {
     async fn run(self) -> Result<()> {
         let repository = self.source.open(PATIENCE)?;
-        let id = repository.choose(Some(&self.backup)).await?;
+        let id = repository.choose(&repository.ids().await?, Some(&self.backup))?;
         repository.locked("`ottla backup delete`", async |repository| repository.delete(&[id]).await).await
     }
 }

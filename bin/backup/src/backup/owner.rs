@@ -114,11 +114,10 @@ impl Repository {
         .into())
     }
 
-    /// The reason why a restore of the newest backup would leave out chosen topics of an earlier one, if there is one.
-    pub(super) async fn hidden_topics(&self, is_chosen: impl Fn(&str) -> bool) -> Result<Option<String>> {
-        let mut ids = self.ids().await?;
-        let Some(newest) = ids.pop() else { return Ok(None) };
-        let newest = self.read(&newest).await?;
+    /// The reason why a restore of the newest of these backups would leave out chosen topics of an earlier one, if there is one.
+    pub(super) async fn hidden_topics(&self, ids: &[String], is_chosen: impl Fn(&str) -> bool) -> Result<Option<String>> {
+        let Some((newest, ids)) = ids.split_last() else { return Ok(None) };
+        let newest = self.read(newest).await?;
         if !newest.is_partial {
             return Ok(None);
         }
@@ -138,11 +137,11 @@ impl Repository {
         Ok(None)
     }
 
-    /// The reason why the newest backup may not be the one that the user wants, if there is one.
-    pub(super) async fn doubt(&self) -> Result<Option<String>> {
+    /// The reason why the newest of these backups may not be the one that the user wants, if there is one.
+    pub(super) async fn doubt(&self, ids: &[String]) -> Result<Option<String>> {
         let (mut owner, mut doubt, mut earlier, mut with_topics, mut is_emptied) = (None, None, String::new(), None, false);
-        for id in self.ids().await? {
-            let Some(manifest) = self.read_if_sound(&id).await? else { continue };
+        for id in ids {
+            let Some(manifest) = self.read_if_sound(id).await? else { continue };
             if !Owner::add(&mut owner, &manifest) {
                 doubt = Some(format!("has backups of several clusters: {id} is of another one than {earlier}"));
             }
@@ -150,7 +149,7 @@ impl Repository {
             if manifest.has_ordinary_topics() {
                 with_topics = Some(id.clone());
             }
-            earlier = id;
+            earlier.clone_from(id);
         }
         let emptied =
             with_topics.filter(|_| is_emptied).map(|id| format!("has no topic in its newest backup, but has some in {id}"));

@@ -125,8 +125,8 @@ impl Repository {
     }
 
     /// The id that the user has named, or else the newest one.
-    pub(super) async fn choose(&self, named: Option<&str>) -> Result<String> {
-        let found = self.ids().await?.into_iter().rfind(|id| named.is_none_or(|named| named == id));
+    pub(super) fn choose(&self, ids: &[String], named: Option<&str>) -> Result<String> {
+        let found = ids.iter().rfind(|id| named.is_none_or(|named| named == *id)).cloned();
         let which = named.map_or(String::new(), |id| format!(" {id}; `ottla backup list` shows the ids"));
         found.ok_or_else(|| format!("{} has no backup{which}", self.store.place()).into())
     }

@@ -56,10 +56,12 @@ pub struct Restore {
 impl Restore {
     pub(super) async fn run(self) -> Result<()> {
         let repository = self.source.open(self.reach.patience())?;
-        let (id, cluster) = (repository.choose(self.backup.as_deref()).await?, &mut Cluster::target(&self.reach));
+        // One listing serves the choice and its checks, because a backup may end meanwhile.
+        let ids = repository.ids().await?;
+        let (id, cluster) = (repository.choose(&ids, self.backup.as_deref())?, &mut Cluster::target(&self.reach));
         cluster.require_super_user().await?;
         let is_chosen = self.backup.is_some() || Mutant::AnyClusterOwnsThePlace.is_on();
-        let id = if is_chosen { id } else { self.default_backup(&repository, cluster, id).await? };
+        let id = if is_chosen { id } else { self.default_backup(&repository, cluster, &ids, id).await? };
         let mut manifest = self.select(repository.read(&id).await?)?;
         // A whole backup of a cluster without topics can still have its users and ACLs.
         let has_access = !manifest.users.is_empty() || !manifest.acls.is_empty() || !manifest.quotas.is_empty();
@@ -98,15 +100,21 @@ impl Restore {
     }
 
     /// The backup of an unfinished restore of the chosen topics, or else the newest one. Fails if the user has to choose.
-    async fn default_backup(&self, repository: &Repository, cluster: &mut Cluster, newest: String) -> Result<String> {
-        let (present, ids) = (cluster.topics(&Selection::default()).await?, repository.ids().await?);
+    async fn default_backup(
+        &self,
+        repository: &Repository,
+        cluster: &mut Cluster,
+        ids: &[String],
+        newest: String,
+    ) -> Result<String> {
+        let present = cluster.topics(&Selection::default()).await?;
         let is_chosen = |topic: &&Topic| match &self.new_name {
             Some(name) => *name == topic.name,
             None => self.selection.has(&topic.name) && matches!(topic.origin(), Some(Origin::Backup { keeps_id: true, .. })),
         };
         let begun: BTreeSet<&str> = present.values().filter(is_chosen).filter_map(backup_of).collect();
-        let doubt = match Vec::from_iter(ids.into_iter().filter(|id| begun.contains(id.as_str()))).as_slice() {
-            [] => repository.doubt().await?.or(repository.hidden_topics(|name| self.selection.has(name)).await?),
+        let doubt = match Vec::from_iter(ids.iter().filter(|id| begun.contains(id.as_str())).cloned()).as_slice() {
+            [] => repository.doubt(ids).await?.or(repository.hidden_topics(ids, |name| self.selection.has(name)).await?),
             [id] => return Ok(id.clone()),
             several => Some(format!("the cluster has unfinished restores of the backups {}", some_of(several))),
         };

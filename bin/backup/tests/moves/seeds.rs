@@ -62,6 +62,11 @@ fn a_command_keeps_its_promise_under_madsim() {
 }
 
 #[test]
+fn a_restore_judges_the_backup_that_it_takes_while_another_one_ends() {
+    simulate(Options { host: World::Heap, seed: 3_580, mutant: None, is_printing: false }).unwrap();
+}
+
+#[test]
 fn random_seeds_find_each_deliberate_bug() {
     // To save time, each search begins at the first seed that has found its bug. After a change of the draws, it goes on from there.
     let bugs = [
