@@ -56,10 +56,24 @@ fn uploaded(it: &Simulation, topic: &str, partition: i32) -> i64 {
     objects(it, topic, partition).iter().map(|object| object.end_offset).max().unwrap_or(0)
 }
 
-/// Whether an offset before that end is in no object.
-fn has_hole(it: &Simulation, topic: &str, partition: i32) -> bool {
+/// The first offset that is in no object.
+fn first_hole(it: &Simulation, topic: &str, partition: i32) -> i64 {
     let objects = objects(it, topic, partition);
-    (0..uploaded(it, topic, partition)).any(|offset| !objects.iter().any(|it| (it.base_offset..it.end_offset).contains(&offset)))
+    (0..i64::MAX).find(|offset| !objects.iter().any(|it| (it.base_offset..it.end_offset).contains(offset))).unwrap()
+}
+
+fn has_hole(it: &Simulation, topic: &str, partition: i32) -> bool {
+    first_hole(it, topic, partition) < uploaded(it, topic, partition)
+}
+
+/// The end of the objects, without those after a hole in an upload that has no index.
+fn promised(it: &Simulation, topic: &str, partition: i32) -> i64 {
+    let (hole, folder) = (first_hole(it, topic, partition), format!("/{topic}-{partition}."));
+    let objects = &it.store.lock().unwrap().objects;
+    let has_index = |name: &&String| objects.contains_key(&format!("{}/index", name.rsplit_once('/').unwrap().0));
+    let indexed = objects.keys().filter(|name| name.contains(&folder)).filter(has_index);
+    let indexed = indexed.filter_map(|name| SegmentObject::parse(&Listed { name: name.clone(), length: 0 }));
+    indexed.map(|object| object.end_offset).fold(hole, i64::max)
 }
 
 /// The copy has the uploaded records, and no aborted one. It may lack each writer's last transaction, whose marker was not uploaded.
@@ -68,7 +82,7 @@ async fn check(it: &Simulation, topic: &'static str) -> Verdict {
     let (ledger, logs) = (&it.ledger.borrow(), image.logs.get(topic).ok_or("the topic refuses producers")?);
     let values = Promise { ledger, image: &image, topics: [topic].into(), suffix: "", time_us: 0..u64::MAX }.check_origins()?;
     for (partition, log) in (0..).zip(logs) {
-        let end = uploaded(it, topic, partition);
+        let end = promised(it, topic, partition);
         if log.end < end {
             return Err(format!("partition {partition} ends at offset {}, and its objects at {end}", log.end));
         }
