@@ -21,6 +21,13 @@ pub(crate) struct Batch {
     pub bytes: Bytes,
 }
 
+impl Batch {
+    /// Whether it only takes up offsets. In a tiered topic, the operator may have given up their records and markers.
+    pub(crate) fn is_stand_in(&self) -> bool {
+        self.header.record_count == 0 && self.header.producer_id < 0
+    }
+}
+
 /// A leader's answer about one partition.
 #[derive(Debug)]
 pub(crate) struct Fetched {

@@ -82,6 +82,11 @@ impl Topic {
         self.setting("cleanup.policy").is_some_and(|policy| policy.contains("compact"))
     }
 
+    /// Whether `ottla damage give-up` can have replaced its remote records. Their transactions keep their outcomes only in this cluster.
+    pub(crate) fn is_tiered(&self) -> bool {
+        self.setting("remote.storage.enable") == Some("true") && !self.is_compacted()
+    }
+
     pub(crate) fn partitions(&self) -> impl Iterator<Item = TopicPartition> + use<> {
         let name = self.name.as_str().into();
         (0..self.partitions).map(move |number| TopicPartition::new(&name, number))

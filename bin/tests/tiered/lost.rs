@@ -1,7 +1,7 @@
 //! Tests `ottla tiered` and the scrub of remote records, with objects that are lost, damaged, or left by a lost cluster.
 
 use crate::backup::{committed_records, connect, open_transaction, wait_until, words};
-use crate::broker::{Broker, folder, ottla};
+use crate::broker::{Broker, Process, folder, ottla};
 use ottla_client::TopicPartition;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -374,6 +374,56 @@ fn a_scrub_names_the_remote_records_that_no_consumer_can_read() {
     assert_eq!(records(&broker, "t"), "1:b 2:c 3:d 5:f");
     scrub(&broker, "--broker 1", 0);
     broker.print(&words("cluster status"));
+}
+
+#[test]
+fn no_copy_commits_a_transaction_whose_abort_is_given_up() {
+    let place = Place::new("marker-place");
+    let (old, adopting, restoring) =
+        (place.cluster("marker-old"), Broker::start("marker-adopting"), Broker::start("marker-restoring"));
+    old.print(&words(
+        "topic create orders --partitions 2 --config remote.storage.enable=true --config local.retention.ms=1 --config segment.bytes=1048576",
+    ));
+    // Each such record begins a segment.
+    let large = |name: &str| format!("{name:.<700}").repeat(1_000);
+    let produce = || old.feed(&words("produce orders --partition 0"), &format!("{}\n", large("plain")));
+    let backups = old.folder.join("backups").display().to_string();
+    let create = || old.print(&["backup", "create", "--to", &backups]);
+    let mut aborted = open_transaction(&old, "writer", &large("aborted"));
+    produce();
+    create();
+    let following = Process::start(adopting.command(&["adopt", "--from", &old.address]).stderr(Stdio::null()));
+    let status = || String::from_utf8(adopting.tool(&words("adopt status")).stdout).unwrap();
+    wait_until("the copy", || status().matches("caught up").count() == 2);
+    drop(following);
+
+    produce();
+    aborted.abort().unwrap();
+    wait_until("the abort", || offset(&old, "orders", 0, ottla_client::LATEST) == 4);
+    open_transaction(&old, "writer", &large("kept")).commit().unwrap();
+    wait_until("the uploads", || offset(&old, "orders", 0, EARLIEST_LOCAL) == 6);
+    let segments = place.segments(&place.clusters()[0], "orders-0");
+    let give_up = |segment: &PathBuf| {
+        fs::remove_dir_all(segment).unwrap();
+        wait_until("the damage", || {
+            old.tool(&words("damage scrub --patience-ms 1000"));
+            !old.tool(&words("damage list")).status.success()
+        });
+        printed(&old.tool(&words("damage give-up orders --partition 0 --yes")), 0);
+    };
+    give_up(segments.iter().rfind(|path| name_of(path)[..20].parse::<i64>().unwrap() <= 3).unwrap());
+    create();
+
+    has(&printed(&adopting.tool(&words("adopt finish --quiet-ms 0")), 1), &["outcome of the open transactions is unknown"]);
+    let restore = |more: &[&str]| printed(&restoring.tool(&[&["backup", "restore", "--from", &backups], more].concat()), 1);
+    has(&restore(&[]), &["outcome of the open transactions is unknown", "--skip-damage"]);
+    has(&restore(&["--skip-damage"]), &["the topics are open"]);
+    let values = committed_records(&restoring, "orders", 0).into_iter().map(|(.., value)| value[..4].to_owned());
+    assert_eq!(Vec::from_iter(values.filter(|value| value != "plai")), ["kept"]);
+
+    // A partition whose last records are given up holds up no backup.
+    give_up(segments.last().unwrap());
+    create();
 }
 
 #[test]

@@ -7,7 +7,7 @@ use super::compare::Position;
 use super::survey::{Clusters, REMEDY, Survey};
 use crate::cluster::{Cluster, Leader, passing};
 use crate::error::{Error, Result};
-use crate::fetch::Fetched;
+use crate::fetch::{Batch, Fetched};
 use crate::host::{self, say};
 use crate::limits::FETCH_BYTES_MAX;
 use crate::parallel::both;
@@ -20,19 +20,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
+const UNKNOWN_OUTCOME: &str = "so the outcome of the open transactions is unknown; delete the topic in Ottla to copy it again. If it \
+    stops there again, leave it out with --exclude-topic, and move it with `ottla backup restore --skip-damage`";
 const BUSY_TURNS: usize = 32;
 /// The copier is silent about errors that pass within this time, such as those of an election.
 const QUIET_FAILURES: Duration = Duration::from_secs(5);
 
-/// Partitions with the ids of their original and of their copy.
-pub(super) type Share = BTreeMap<TopicPartition, (String, String)>;
+/// Partitions with the ids of their original and of their copy, and whether the original is tiered.
+pub(super) type Share = BTreeMap<TopicPartition, ((String, String), bool)>;
 
 /// Splits the partitions of a survey. A partition stays in its share when others come and go.
 pub(super) fn shares(survey: &Survey, count: usize) -> Vec<Share> {
     let mut shares = vec![Share::new(); count];
     for (pair, at) in survey.partitions() {
         let number = at.topic.bytes().map(usize::from).sum::<usize>() + usize::try_from(at.partition).unwrap_or(0);
-        shares[number % count].insert(at, (pair.original.id.clone(), pair.copy.id.clone()));
+        shares[number % count].insert(at, ((pair.original.id.clone(), pair.copy.id.clone()), pair.original.is_tiered()));
     }
     shares
 }
@@ -116,7 +118,7 @@ impl Copier {
 
     async fn find_place(&mut self, at: &TopicPartition) -> Result<()> {
         let leader = self.clusters.source.leader(at).await?;
-        if (leader.topic_id.to_string(), self.clusters.target.leader(at).await?.topic_id.to_string()) != self.share[at] {
+        if (leader.topic_id.to_string(), self.clusters.target.leader(at).await?.topic_id.to_string()) != self.share[at].0 {
             // The next survey reports the new topic.
             return Err(passing(at));
         }
@@ -166,11 +168,24 @@ impl Copier {
 
     /// Follows the original's start, and makes the next run. The copy has all earlier runs.
     async fn take(&mut self, at: &TopicPartition, answer: Result<Fetched>) -> Result<u64> {
-        let fetched = answer?;
+        let mut fetched = answer?;
         let Some(cursor) = self.cursors.get_mut(at) else { return Ok(0) };
         cursor.start = cursor.start.max(fetched.log_start);
         if cursor.copy_start < cursor.start && cursor.start <= cursor.end.0 {
             cursor.copy_start = self.clusters.target.client.delete_records_async(&at.topic, at.partition, cursor.start).await?;
+        }
+        if let Some(number) = fetched.batches.iter().position(Batch::is_stand_in).filter(|_| self.share[at].1) {
+            // The copy shows its open transactions only when it has all batches before the stand-in.
+            fetched.batches.truncate(number.max(1));
+            if number == 0 && !self.clusters.target.abort_markers(at, cursor.end).await?.is_empty() {
+                say!(
+                    "error: {at} has stopped: the source has given up the records from offset {} on, {UNKNOWN_OUTCOME}",
+                    cursor.end
+                );
+                self.cursors.remove(at);
+                self.stopped.insert(at.clone());
+                return Ok(0);
+            }
         }
         let (mut run, bytes) = (ImportRun::new(cursor.end), fetched.batches.iter().map(|batch| batch.bytes.len() as u64).sum());
         fetched.batches.into_iter().try_for_each(|batch| run.push(&batch.header, batch.bytes))?;

@@ -209,7 +209,11 @@ impl<'a> Copier<'a> {
         });
         match cluster.retry(async |cluster| cluster.batch_at(at, end - 1).await).await {
             Err(error) if error.is(ErrorCode::OffsetOutOfRange) || is_unreadable(&error) => Ok(false),
-            batch => batch.map(|Batch { header, .. }| (header.offset_end().0, header.crc) == (end, crc)),
+            // A stand-in begins at the offset that was asked for, so its CRC varies.
+            batch => batch.map(|batch| {
+                batch.header.offset_end().0 == end
+                    && (batch.header.crc == crc || (batch.is_stand_in() && locked(&self.seen).contains(folder)))
+            }),
         }
     }
 

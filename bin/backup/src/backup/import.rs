@@ -19,6 +19,7 @@ pub(super) struct Import<'a> {
     pub at: TopicPartition,
     pub log: &'a SavedLog,
     pub skips_damage: bool,
+    pub is_tiered: bool,
 }
 
 impl Import<'_> {
@@ -54,8 +55,23 @@ impl Import<'_> {
                 Err(_) => self.skip(cluster, end, &offsets).await?,
                 Ok(batches) => {
                     let mut run = ImportRun::new(end);
-                    let pushed = batches.into_iter().try_for_each(|batch| run.push(&batch.header, batch.bytes));
-                    pushed.map_err(|why| format!("{at}: {why}"))?;
+                    for batch in batches {
+                        let lost = batch.header.base_offset.0..batch.header.offset_end().0;
+                        if self.is_tiered && batch.is_stand_in() && run.end().0 < lost.end {
+                            end = cluster.import(at, run).await?;
+                            if !cluster.abort_markers(at, end).await?.is_empty() {
+                                let why = "the cluster had given them up, so the outcome of the open transactions is unknown";
+                                gaps.push(format!("{}: {why}", gap_text(at, &lost)));
+                                is_stopped |= !self.skips_damage;
+                                if is_stopped {
+                                    return Err("the import stops at a gap".into());
+                                }
+                                end = self.skip(cluster, end, &lost).await?;
+                            }
+                            run = ImportRun::new(end);
+                        }
+                        run.push(&batch.header, batch.bytes).map_err(|why| format!("{at}: {why}"))?;
+                    }
                     cluster.import(at, run).await?
                 }
             };

@@ -209,6 +209,7 @@ impl Restore {
                 at,
                 log,
                 skips_damage: self.skip_damage,
+                is_tiered: saved.topic.is_tiered(),
             }));
         }
         let has_waited = AtomicBool::new(false);
