@@ -399,7 +399,7 @@ fn no_copy_commits_a_transaction_whose_abort_is_given_up() {
 
     produce();
     aborted.abort().unwrap();
-    wait_until("the abort", || offset(&old, "orders", 0, ottla_client::LATEST) == 4);
+    wait_until("the upload of the abort", || offset(&old, "orders", 0, EARLIEST_LOCAL) == 4);
     open_transaction(&old, "writer", &large("kept")).commit().unwrap();
     wait_until("the uploads", || offset(&old, "orders", 0, EARLIEST_LOCAL) == 6);
     let segments = place.segments(&place.clusters()[0], "orders-0");
