@@ -135,7 +135,10 @@ impl Broker {
 
     fn wait(&mut self) {
         let start = Instant::now();
-        while !self.tool(&["cluster", "status", "--patience-ms", "1000"]).status.success() {
+        // The command also objects to a full disk.
+        let is_up =
+            |status: Output| status.status.success() || String::from_utf8_lossy(&status.stdout).contains("FULL DATA FOLDER");
+        while !is_up(self.tool(&["cluster", "status", "--patience-ms", "1000"])) {
             let is_alive = self.process.try_wait().expect("it is our child").is_none();
             let is_early = start.elapsed() < Duration::from_secs(120);
             assert!(is_alive && is_early, "the broker in {} did not start:\n{}", self.folder.display(), self.log());
