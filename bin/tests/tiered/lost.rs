@@ -455,8 +455,8 @@ fn objects_stay_if_their_recovered_topic_is_deleted_during_the_watch() {
     let (own, before) = (place.0.join("tiered").join(&birth), place.objects());
     // The command watches for three periods.
     fs::write(own.join("alive/1/sign"), "4000 0").unwrap();
-    let mut command = new.command(&["tiered", "orphans", "--lost-cluster", &birth, "--delete", "--from"]);
-    let watching = command.arg(&place.0).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let mut command = new.command(&["tiered", "orphans", "--lost-cluster", &birth, "--delete"]);
+    let watching = command.arg("--from").arg(&place.0).spawn().unwrap();
     let signal = |name: &str| assert!(Command::new("kill").args([name, &watching.id().to_string()]).status().unwrap().success());
     wait_until("the bait", || own.join("bait.0/bait").exists());
     signal("-STOP");
