@@ -3,6 +3,7 @@
 //! ```text
 //! backups/deletions/<milliseconds since 1970>-<random name>     a note: the names of objects, one in each line
 //! backups/deletions/<milliseconds since 1970>-<file name>       on a full disk, an empty note for one object
+//! backups/manifests/<id>.deleted-<milliseconds since 1970>      in a bucket, a tombstone: it hides a manifest whose repeated write is late
 //! ```
 //!
 //! A command writes a note, checks its lock, deletes these objects, and then deletes the note. So the next owner of the lock finds a note
@@ -19,6 +20,7 @@ use crate::mutant::Mutant;
 use ottla_store::{BACKUPS, Place, StoreError};
 use std::collections::BTreeSet;
 
+const DELETED: &str = ".deleted-";
 const OBJECTS_PER_NOTE: usize = 1_000;
 /// An interrupted deletion leaves one note. Another deletion removes it after 30 days.
 const NOTE_MS: i64 = 30 * 86_400_000;
@@ -35,6 +37,12 @@ impl Doomed {
     }
 }
 
+/// The id of the deleted backup and the time, if this is the name of a tombstone.
+pub(super) fn tombstone(name: &str) -> Option<(&str, i64)> {
+    let (id, time) = name.split_once(DELETED)?;
+    Some((id, time.parse().ok()?))
+}
+
 fn file_name(name: &str) -> &str {
     name.rsplit('/').next().unwrap_or(name)
 }
@@ -47,6 +55,9 @@ impl Repository {
         for id in ids {
             self.check_lock().await?;
             self.store.delete(&[manifest_name(id)]).await?;
+        }
+        if !matches!(self.store.place(), Place::Folder(_)) {
+            self.bury(ids).await?;
         }
         let mut rest = unused.as_slice();
         while let Some(first) = rest.first() {
@@ -69,6 +80,20 @@ impl Repository {
         let old = self.notes().await?.into_iter().filter(|(_, time_ms)| host::unix_ms().saturating_sub(*time_ms) > NOTE_MS);
         self.store.delete(&old.map(|(name, _)| name).collect::<Vec<_>>()).await?;
         say!("Deleted backup {} and {} objects.", ids.join(", "), unused.len());
+        Ok(())
+    }
+
+    /// Writes the tombstones of these backups. Removes the old ones, each after the manifest that it may hide.
+    async fn bury(&self, ids: &[String]) -> Result<()> {
+        for name in self.beside_manifests().await? {
+            if let Some((id, _)) = tombstone(&name).filter(|(_, time_ms)| host::unix_ms().saturating_sub(*time_ms) > RETRY_MS) {
+                self.store.delete(&[manifest_name(id)]).await?;
+                self.store.delete(&[manifest_name(&name)]).await?;
+            }
+        }
+        for id in ids {
+            self.store.put(&manifest_name(&format!("{id}{DELETED}{}", host::unix_ms())), Vec::new()).await?;
+        }
         Ok(())
     }
 

@@ -10,7 +10,7 @@
 //!
 //! Invariant: a manifest appears only after all its objects are durable. A command changes the place only while it has the lock.
 
-use super::deletion::Doomed;
+use super::deletion::{Doomed, tombstone};
 use super::lock::Lock;
 use super::manifest::Manifest;
 use crate::error::{Result, some_of};
@@ -21,6 +21,7 @@ use crate::mutant::Mutant;
 use crate::progress::warn;
 use clap::Args;
 use ottla_store::{BACKUPS, Listed, SegmentObject, StoreError};
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -119,9 +120,16 @@ impl Repository {
 
     /// The ids of all backups, oldest first. File managers and editors may have left other files beside them.
     pub(super) async fn ids(&self) -> Result<Vec<String>> {
+        let mut names = self.beside_manifests().await?;
+        let deleted: BTreeSet<String> = names.iter().filter_map(|name| tombstone(name)).map(|(id, _)| id.to_owned()).collect();
+        names.retain(|id| id.bytes().all(|byte| byte.is_ascii_digit() || byte == b'-') && !deleted.contains(id));
+        Ok(names)
+    }
+
+    /// All names in the folder of the manifests.
+    pub(super) async fn beside_manifests(&self) -> Result<Vec<String>> {
         let listed = self.store.list(&format!("{BACKUPS}/manifests")).await?;
-        let ids = listed.iter().filter_map(|it| it.name.strip_prefix(&manifest_name("")));
-        Ok(ids.filter(|id| id.bytes().all(|byte| byte.is_ascii_digit() || byte == b'-')).map(str::to_owned).collect())
+        Ok(listed.iter().filter_map(|it| it.name.strip_prefix(&manifest_name(""))).map(str::to_owned).collect())
     }
 
     /// The id that the user has named, or else the newest one.

@@ -1,7 +1,7 @@
 //! A user who backs up, verifies, deletes and restores, and who loses clusters meanwhile. All clusters share one place.
 
 use crate::agenda::SECOND;
-use crate::bucket::MANIFESTS;
+use crate::bucket::{MANIFESTS, is_listed};
 use crate::image::{Image, read_topics};
 use crate::ledger::{ORDERS, PAY};
 use crate::owner::Owner;
@@ -88,7 +88,7 @@ impl User<'_> {
     fn listed(&mut self) -> Vec<String> {
         let store = self.it.store.lock().unwrap();
         let manifests = store.objects.iter().filter_map(|(name, bytes)| Some((name.strip_prefix(MANIFESTS)?, bytes)));
-        let ids = manifests.map(|(id, bytes)| {
+        let ids = manifests.filter(|(id, _)| is_listed(&store, id)).map(|(id, bytes)| {
             self.contents.entry(id.to_owned()).or_insert_with(|| Contents::of(bytes));
             id.to_owned()
         });
@@ -320,9 +320,7 @@ impl User<'_> {
 
     fn newest_good(&self) -> Option<String> {
         let store = self.it.store.lock().unwrap();
-        let is_good = |id: &String, it: &Backup| {
-            it.is_original && it.made_by.is_ok() && store.objects.contains_key(&format!("{MANIFESTS}{id}"))
-        };
+        let is_good = |id: &String, it: &Backup| it.is_original && it.made_by.is_ok() && is_listed(&store, id);
         self.backups.iter().rfind(|(id, it)| is_good(id, it)).map(|(id, _)| id.clone())
     }
 

@@ -11,6 +11,12 @@ use std::sync::{Arc, Mutex};
 
 pub const MANIFESTS: &str = "backups/manifests/";
 
+/// Whether the store has this manifest, and no tombstone of it.
+pub fn is_listed(store: &SimStore, id: &str) -> bool {
+    let (name, tombstone) = (format!("{MANIFESTS}{id}"), format!("{MANIFESTS}{id}.deleted-"));
+    !id.contains('.') && store.objects.contains_key(&name) && !store.objects.keys().any(|other| other.starts_with(&tombstone))
+}
+
 #[derive(Debug)]
 pub struct Bucket {
     pub agenda: Agenda,
@@ -67,7 +73,7 @@ impl Objects for Bucket {
     }
 
     fn put<'a>(&'a self, name: &'a str, parts: Vec<Bytes>) -> Stored<'a, ()> {
-        if let Some(id) = name.strip_prefix(MANIFESTS) {
+        if let Some(id) = name.strip_prefix(MANIFESTS).filter(|id| !id.contains('.')) {
             self.deeds.lock().unwrap().published = Some(id.to_owned());
         }
         let (own, bytes) = (name.to_owned(), Bytes::from(parts.concat()));

@@ -61,9 +61,12 @@ fn a_command_keeps_its_promise_under_madsim() {
     campaign(World::Madsim, "under_madsim", 6);
 }
 
+/// In 3580, a backup ends while a restore chooses one. In 4638, the repeated write of a manifest arrives after its deletion.
 #[test]
-fn a_restore_judges_the_backup_that_it_takes_while_another_one_ends() {
-    simulate(Options { host: World::Heap, seed: 3_580, mutant: None, is_printing: false }).unwrap();
+fn seeds_that_have_found_a_fault_pass() {
+    for seed in [3_580, 4_638] {
+        simulate(Options { host: World::Heap, seed, mutant: None, is_printing: false }).unwrap();
+    }
 }
 
 #[test]
