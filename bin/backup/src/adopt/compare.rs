@@ -1,7 +1,7 @@
 //! Compares a copy with its original: quickly at the copy's end, or record by record.
 //!
-//! The source goes on compacting, so in a compacted topic a record may be on one side only. That is harmless if a later record has its
-//! key, or its transaction was aborted. Otherwise the copy has missed a tombstone, because the command was away for too long.
+//! The source goes on compacting, so in a compacted topic a record may be on one side only. That is harmless if a later record that counts
+//! has its key, or its transaction was aborted. Otherwise the copy has missed a tombstone, because the command was away for too long.
 
 use super::survey::Clusters;
 use crate::error::Result;
@@ -11,7 +11,7 @@ use crate::progress::{Progress, warn};
 use crate::topics::Topic;
 use ottla_client::TopicPartition;
 use ottla_core::record::{EndMarker, each_record};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 use std::ops::Range;
 
@@ -165,44 +165,67 @@ async fn merge(
     Ok(Ok(equal))
 }
 
-/// The keys whose newest record so far is on one side only.
+/// The records that are on one side only, and that no later record has replaced so far.
 #[derive(Debug, Default)]
 struct Unmatched {
-    offsets: BTreeMap<u64, i64>,
-    /// The unmatched keys and offsets of each open transaction, by producer id.
+    /// Their keys and offsets.
+    offsets: BTreeSet<(u64, i64)>,
+    /// The records of each open transaction that are among them or may replace one of them, by producer id.
     open: BTreeMap<i64, Vec<(u64, i64)>>,
     /// The length of all lists in `open`. A transaction may repeat a key.
     open_records: usize,
 }
 
 impl Unmatched {
+    /// Takes a record or a marker that can't be a missed one.
     fn pass(&mut self, digest: &Digest) {
         match digest.kind {
-            Kind::Record { key, .. } => drop(self.offsets.remove(&key)),
+            Kind::Record { key, .. } if self.offsets.range((key, i64::MIN)..(key, digest.offset)).next().is_none() => {}
+            Kind::Record { key, transaction: Some(producer), .. } if self.has_room() => self.defer(producer, key, digest.offset),
+            Kind::Record { key, .. } => self.replace(key, digest.offset),
             Kind::Marker(marker) => {
                 for (key, offset) in self.open.remove(&marker.producer_id).into_iter().flatten() {
                     self.open_records -= 1;
-                    if !marker.is_commit && self.offsets.get(&key) == Some(&offset) {
-                        self.offsets.remove(&key);
-                    }
+                    if marker.is_commit { self.replace(key, offset) } else { _ = self.offsets.remove(&(key, offset)) }
                 }
             }
         }
     }
 
     fn add(&mut self, digest: &Digest) {
-        self.pass(digest);
-        let Kind::Record { key, is_live: true, transaction } = digest.kind else { return };
-        if self.offsets.len().max(self.open_records) >= WATCHED_KEYS_MAX {
-            return warn(format!("the search for missed deletions covers only {WATCHED_KEYS_MAX} keys of a partition"));
+        let Kind::Record { key, is_live: true, transaction } = digest.kind else { return self.pass(digest) };
+        if transaction.is_none() {
+            self.replace(key, digest.offset);
         }
-        self.offsets.insert(key, digest.offset);
-        self.open_records += usize::from(transaction.is_some());
-        transaction.into_iter().for_each(|producer| self.open.entry(producer).or_default().push((key, digest.offset)));
+        if self.has_room() {
+            self.offsets.insert((key, digest.offset));
+            transaction.into_iter().for_each(|producer| self.defer(producer, key, digest.offset));
+        } else {
+            self.replace(key, digest.offset);
+        }
+    }
+
+    /// A record replaces earlier ones only if its transaction commits.
+    fn defer(&mut self, producer: i64, key: u64, offset: i64) {
+        self.open_records += 1;
+        self.open.entry(producer).or_default().push((key, offset));
+    }
+
+    fn replace(&mut self, key: u64, offset: i64) {
+        self.offsets.extract_if((key, i64::MIN)..(key, offset), |_| true).for_each(drop);
+    }
+
+    /// Warns if not.
+    fn has_room(&self) -> bool {
+        let has_room = self.offsets.len().max(self.open_records) < WATCHED_KEYS_MAX;
+        if !has_room {
+            warn(format!("the search for missed deletions covers only {WATCHED_KEYS_MAX} keys of a partition"));
+        }
+        has_room
     }
 
     fn first(&self) -> Option<i64> {
-        self.offsets.values().copied().min()
+        self.offsets.iter().map(|(_, offset)| *offset).min()
     }
 }
 
@@ -218,16 +241,18 @@ mod tests {
         crate::real::run(super::merge(async || ours.next().transpose(), async || theirs.next().transpose(), keys))
     }
 
-    /// One letter for each offset: a record with this key, its tombstone in capitals, `x` in a transaction, `!` its abort, `.` a gap.
+    /// One letter for each offset: a record with this key, its tombstone in capitals, `x` in a transaction, `!` its abort, `=` its commit,
+    /// `p` the key of `x` without a transaction, `.` a gap.
     fn log(text: &str) -> impl Iterator<Item = Result<Digest>> {
         (0..).zip(text.chars()).filter(|(_, letter)| *letter != '.').map(|(offset, letter)| {
             let record = Kind::Record {
-                key: letter.to_ascii_lowercase().into(),
+                key: if letter == 'p' { 'x' } else { letter.to_ascii_lowercase() }.into(),
                 is_live: letter.is_lowercase(),
                 transaction: (letter == 'x').then_some(1),
             };
-            let abort = Kind::Marker(EndMarker { producer_id: 1, producer_epoch: 0, coordinator_epoch: 0, is_commit: false });
-            Ok(Digest { offset, content: letter.into(), kind: if letter == '!' { abort } else { record } })
+            let marker =
+                Kind::Marker(EndMarker { producer_id: 1, producer_epoch: 0, coordinator_epoch: 0, is_commit: letter == '=' });
+            Ok(Digest { offset, content: letter.into(), kind: if "!=".contains(letter) { marker } else { record } })
         })
     }
 
@@ -248,9 +273,17 @@ mod tests {
         for other in ["ac", "a", "a.b"] {
             assert_eq!(merge(log("ab"), log(other), None).unwrap(), Err("the clusters differ at offset 1".into()));
         }
-        for (copy, original, missed) in
-            [("aba", ".ba", None), ("aAb", "..b", None), ("x!b", "..b", None), ("a.b", "..b", Some(0)), ("a.b", "acb", Some(1))]
-        {
+        for (copy, original, missed) in [
+            ("aba", ".ba", None),
+            ("aAb", "..b", None),
+            ("x!b", "..b", None),
+            ("a.b", "..b", Some(0)),
+            ("a.b", "acb", Some(1)),
+            ("p.x!", "..x!", Some(0)),
+            ("px!b", "...b", Some(0)),
+            ("px=", ".x=", None),
+            ("xp=", ".p=", None),
+        ] {
             let mut keys = Unmatched::default();
             assert!(merge(log(copy), log(original), Some(&mut keys)).unwrap().is_ok());
             assert_eq!(keys.first(), missed, "{copy} {original}");
