@@ -124,7 +124,8 @@ impl User<'_> {
         };
         // A turn has about 60 requests, and then rests four times as long.
         let turn_us = 2 * SECOND + 300 * (follower.fate.latency_us + MS);
-        let (limit_us, pause_us) = (3 * turn_us, (6 * follower.fate.latency_us).min(80 * MS));
+        // After a turn that has waited for a broker, it rests for up to 15 seconds.
+        let (limit_us, pause_us) = (3 * turn_us + 15 * SECOND, (6 * follower.fate.latency_us).min(80 * MS));
         it.start_traffic(limit_us, limit_us / pause_us, true);
         it.sleep(200 * MS).await;
         let (deadline_us, wanted) = (it.now_us() + limit_us - SECOND, it.ledger.borrow().latest(Fact::Offset(READER, CLICKS)));
