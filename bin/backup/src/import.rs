@@ -7,12 +7,22 @@ use ottla_client::machines::produce::{self, Acks};
 use ottla_client::{Failure, Target, TopicPartition};
 use ottla_core::ids::{LeaderEpoch, Offset};
 use ottla_core::protocol::ErrorCode;
+use ottla_core::protocol::messages::describe_producers::response::ActiveProducers;
 use ottla_core::protocol::messages::produce::{ProduceRequest, request};
 use ottla_core::record::{EndMarker, ImportRun, import_end};
 use std::collections::BTreeMap;
 
 /// The leader answers after so many milliseconds at the latest, before the client gives up.
 const COMMIT_MS: i32 = 15_000;
+
+/// Adds a marker that aborts the open transaction of this producer.
+pub(crate) fn push_abort(run: &mut ImportRun, open: &ActiveProducers) -> Result<()> {
+    let producer_epoch = i16::try_from(open.producer_epoch).unwrap_or(i16::MAX);
+    let marker = EndMarker { producer_id: open.producer_id, producer_epoch, coordinator_epoch: 0, is_commit: false };
+    let mut batch = marker.to_batch(open.last_timestamp);
+    batch.patch(run.end(), LeaderEpoch::NONE);
+    Ok(run.push(&batch.header, batch.bytes.freeze())?)
+}
 
 impl Cluster {
     /// Sends the runs until each is committed or has failed, and returns the failures.
@@ -60,11 +70,7 @@ impl Cluster {
         for open in
             self.client.producers_async(at, None).await?.into_iter().filter(|producer| producer.current_txn_start_offset >= 0)
         {
-            let producer_epoch = i16::try_from(open.producer_epoch).unwrap_or(i16::MAX);
-            let marker = EndMarker { producer_id: open.producer_id, producer_epoch, coordinator_epoch: 0, is_commit: false };
-            let mut batch = marker.to_batch(open.last_timestamp);
-            batch.patch(run.end(), LeaderEpoch::NONE);
-            run.push(&batch.header, batch.bytes.freeze())?;
+            push_abort(&mut run, &open)?;
         }
         Ok(run)
     }

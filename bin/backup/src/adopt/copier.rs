@@ -26,15 +26,24 @@ const BUSY_TURNS: usize = 32;
 /// The copier is silent about errors that pass within this time, such as those of an election.
 const QUIET_FAILURES: Duration = Duration::from_secs(5);
 
-/// Partitions with the ids of their original and of their copy, and whether the original is tiered.
-pub(super) type Share = BTreeMap<TopicPartition, ((String, String), bool)>;
+/// The partitions of one copier.
+pub(super) type Share = BTreeMap<TopicPartition, Job>;
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) struct Job {
+    /// The ids of the original and of the copy.
+    ids: (String, String),
+    is_tiered: bool,
+    is_compacted: bool,
+}
 
 /// Splits the partitions of a survey. A partition stays in its share when others come and go.
 pub(super) fn shares(survey: &Survey, count: usize) -> Vec<Share> {
     let mut shares = vec![Share::new(); count];
     for (pair, at) in survey.partitions() {
         let number = at.topic.bytes().map(usize::from).sum::<usize>() + usize::try_from(at.partition).unwrap_or(0);
-        shares[number % count].insert(at, ((pair.original.id.clone(), pair.copy.id.clone()), pair.original.is_tiered()));
+        let (ids, original) = ((pair.original.id.clone(), pair.copy.id.clone()), &pair.original);
+        shares[number % count].insert(at, Job { ids, is_tiered: original.is_tiered(), is_compacted: original.is_compacted() });
     }
     shares
 }
@@ -118,7 +127,7 @@ impl Copier {
 
     async fn find_place(&mut self, at: &TopicPartition) -> Result<()> {
         let leader = self.clusters.source.leader(at).await?;
-        if (leader.topic_id.to_string(), self.clusters.target.leader(at).await?.topic_id.to_string()) != self.share[at].0 {
+        if (leader.topic_id.to_string(), self.clusters.target.leader(at).await?.topic_id.to_string()) != self.share[at].ids {
             // The next survey reports the new topic.
             return Err(passing(at));
         }
@@ -174,24 +183,33 @@ impl Copier {
         if cursor.copy_start < cursor.start && cursor.start <= cursor.end.0 {
             cursor.copy_start = self.clusters.target.client.delete_records_async(&at.topic, at.partition, cursor.start).await?;
         }
-        if let Some(number) = fetched.batches.iter().position(Batch::is_stand_in).filter(|_| self.share[at].1) {
+        if let Some(number) = fetched.batches.iter().position(Batch::is_stand_in).filter(|_| self.share[at].is_tiered) {
             // The copy shows its open transactions only when it has all batches before the stand-in.
             fetched.batches.truncate(number.max(1));
             if number == 0 && !self.clusters.target.abort_markers(at, cursor.end).await?.is_empty() {
-                say!(
-                    "error: {at} has stopped: the source has given up the records from offset {} on, {UNKNOWN_OUTCOME}",
-                    cursor.end
-                );
-                self.cursors.remove(at);
-                self.stopped.insert(at.clone());
-                return Ok(0);
+                let why = format!("the source has given up the records from offset {} on, {UNKNOWN_OUTCOME}", cursor.end);
+                return Ok(self.stop(at, &why));
             }
         }
         let (mut run, bytes) = (ImportRun::new(cursor.end), fetched.batches.iter().map(|batch| batch.bytes.len() as u64).sum());
-        fetched.batches.into_iter().try_for_each(|batch| run.push(&batch.header, batch.bytes))?;
+        if !self.share[at].is_compacted {
+            fetched.batches.into_iter().try_for_each(|batch| run.push(&batch.header, batch.bytes))?;
+        } else if let Some(with_aborts) = self.clusters.compacted_run(at, cursor.end, fetched.batches).await? {
+            run = with_aborts;
+        } else {
+            return Ok(self.stop(at, &format!("the copy may have missed the end of a transaction; {REMEDY}")));
+        }
         cursor.end = run.end();
         self.runs.insert(at.clone(), run);
         Ok(bytes)
+    }
+
+    /// Returns the bytes that it has taken.
+    fn stop(&mut self, at: &TopicPartition, why: &str) -> u64 {
+        say!("error: {at} has stopped: {why}");
+        self.cursors.remove(at);
+        self.stopped.insert(at.clone());
+        0
     }
 
     fn fail(&mut self, at: &TopicPartition, error: &Error) {

@@ -11,6 +11,7 @@ mod follow;
 mod offsets;
 mod status;
 mod survey;
+mod unmarked;
 
 use self::survey::Options;
 use crate::error::Result;

@@ -8,11 +8,12 @@ use crate::cluster::Cluster;
 use crate::error::Result;
 use crate::fetch::Batch;
 use crate::host::Store;
+use crate::import::push_abort;
 use crate::parallel::read_ahead;
 use crate::progress::{Progress, warn};
 use ottla_client::TopicPartition;
-use ottla_core::ids::{LeaderEpoch, Offset};
-use ottla_core::record::{EndMarker, ImportRun};
+use ottla_core::ids::Offset;
+use ottla_core::record::ImportRun;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
@@ -155,11 +156,7 @@ impl Import<'_> {
             open.sort_by_key(|producer| aborted.iter().position(|id| *id == producer.producer_id).unwrap_or(usize::MAX));
         }
         for producer in open.iter().take(room) {
-            let producer_epoch = i16::try_from(producer.producer_epoch).unwrap_or(i16::MAX);
-            let marker = EndMarker { producer_id: producer.producer_id, producer_epoch, coordinator_epoch: 0, is_commit: false };
-            let mut batch = marker.to_batch(producer.last_timestamp);
-            batch.patch(run.end(), LeaderEpoch::NONE);
-            run.push(&batch.header, batch.bytes.freeze())?;
+            push_abort(&mut run, producer)?;
         }
         run.skip_to(Offset(gap.end))?;
         cluster.import(at, run).await
