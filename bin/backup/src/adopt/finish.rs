@@ -40,7 +40,14 @@ impl Finish {
         if self.without_source {
             return self.open_as_they_are().await;
         }
-        self.options = self.options.with_source().await?;
+        let (target, selection) = (&mut Cluster::new(self.options.reach.client()), self.options.selection.clone());
+        self.options = match self.options.with_source().await {
+            // An earlier run may have been killed right after the opening.
+            Err(error) if error.to_string() == NOTHING_ADOPTED => {
+                return unmark(target, |topic| selection.has(topic)).await.and(Err(error));
+            }
+            options => options?,
+        };
         let clusters = &mut self.options.clusters();
         let survey = self.align(clusters).await?;
         let partitions: Vec<_> = survey.partitions().into_iter().map(|(_, at)| at).collect();
@@ -70,10 +77,10 @@ impl Finish {
             .map(&partitions, || self.options.clusters(), async |clusters, at| end_import(clusters, at, extents[at].end).await)
             .await?;
         self.require_no_change(clusters, &survey, &extents, &groups).await?;
-        self.active.check("in Ottla", &clusters.target.set_offsets(&groups).await?)?;
+        // The mark stays until the topics are open. After a kill, the next run must still know these offsets as copies.
+        self.active.check("in Ottla", &clusters.target.set_offsets(&marked(groups.clone())).await?)?;
         clusters.target.open(&survey.followed.iter().map(|pair| pair.copy.name.as_str()).collect::<Vec<_>>()).await?;
         let settled = async {
-            let target = &mut Cluster::new(self.options.reach.client());
             self.active.check("in Ottla", &restore_final(target, &groups, &survey).await?)?;
             self.require_no_change(clusters, &survey, &extents, &groups).await
         };

@@ -71,7 +71,7 @@ pub(super) async fn opened(target: &mut Cluster, options: &Options, survey: &Sur
     Ok(copies.filter(|copy| survey.follows(&copy.name) && origin(copy).is_none()).map(|copy| copy.name).collect())
 }
 
-/// Undoes the turns of other commands between the last offsets of `finish` and the opening. Returns the groups that are in use.
+/// Takes the mark off after the opening, and undoes the turns of other commands just before it. Returns the groups that are in use.
 /// `target` must be no importer.
 pub(super) async fn restore_final(target: &mut Cluster, finals: &Groups, survey: &Survey) -> Result<Vec<String>> {
     let present = target.retry(async |target| target.groups(Pending::Ignore).await).await?;
