@@ -114,6 +114,9 @@ impl Restore {
         };
         let begun: BTreeSet<&str> = present.values().filter(is_chosen).filter_map(backup_of).collect();
         let doubt = match Vec::from_iter(ids.iter().filter(|id| begun.contains(id.as_str())).cloned()).as_slice() {
+            [] if !begun.is_empty() => {
+                Some(format!("the cluster has an unfinished restore of {}, which the place lacks", some_of(&begun)))
+            }
             [] => repository.doubt(ids).await?.or(repository.hidden_topics(ids, |name| self.selection.has(name)).await?),
             [id] => return Ok(id.clone()),
             several => Some(format!("the cluster has unfinished restores of the backups {}", some_of(several))),

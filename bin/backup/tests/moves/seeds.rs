@@ -63,10 +63,10 @@ fn a_command_keeps_its_promise_under_madsim() {
 
 /// In 3580, a backup ends while a restore chooses one. In 4638, the repeated write of a manifest arrives after its deletion.
 /// In 5189, an aborted record has the key of a missed tombstone. In 6781, the source compacts an abort marker away.
-/// In 8075, the source deletes a group after a `finish` was killed.
+/// In 8075, the source deletes a group after a `finish` was killed. In 9304, the backup of an unfinished restore is deleted.
 #[test]
 fn seeds_that_have_found_a_fault_pass() {
-    for seed in [3_580, 4_638, 5_189, 6_781, 8_075] {
+    for seed in [3_580, 4_638, 5_189, 6_781, 8_075, 9_304] {
         simulate(Options { host: World::Heap, seed, mutant: None, is_printing: false }).unwrap();
     }
 }
