@@ -70,6 +70,13 @@ impl DeleteRecordsJob {
         (DeleteRecordsJob { topics }, starts)
     }
 
+    /// A job in which all partitions have failed.
+    pub(crate) fn refused(asked: DeleteRecordsRequest, error: ErrorCode) -> DeleteRecordsJob {
+        let part = |asked: &request::Partitions| Part { partition: asked.partition_index, state: State::Failed(error) };
+        let topics = asked.topics.into_iter().map(|topic| (topic.name, topic.partitions.iter().map(part).collect()));
+        DeleteRecordsJob { topics: topics.collect() }
+    }
+
     fn waiting(&mut self) -> impl Iterator<Item = &mut State> {
         let parts = self.topics.iter_mut().flat_map(|(_, parts)| parts);
         parts.map(|part| &mut part.state).filter(|state| matches!(state, State::Waiting { .. }))

@@ -4,8 +4,8 @@
 //! [`IMPORT_CLIENT_ID`]. The records of each partition are an [`ImportRun`](crate::record::ImportRun). The leader skips the batches
 //! that its log has, and answers after the commit. It may take only the first batches of a large request, so the answer's base
 //! offset is the offset *after* the last batch that it took. The importer ends each partition with
-//! [`import_end`](crate::record::import_end), and then deletes the setting. Until then, the topic refuses producers. Afterwards, its
-//! groups refuse the importer with POLICY_VIOLATION.
+//! [`import_end`](crate::record::import_end), and then deletes the setting. Until then, the topic refuses producers. Afterwards,
+//! [`import_fence`](super::import_fence) refuses the importer.
 //!
 //! | error | meaning |
 //! |---|---|
@@ -17,7 +17,7 @@
 //! The reasons are in `core/decisions/2026-12-29-an-import-keeps-offsets.md`.
 
 use super::produce::{Outcome, ProduceJob, topic_key};
-use super::{Ask, CoordinatorJob, TopicKey, View};
+use super::{Ask, View};
 use crate::config::IMPORT_SETTING;
 use crate::controller::{REMOTE_LEVEL, Refusal, is_internal_topic};
 use crate::ids::LogId;
@@ -137,26 +137,6 @@ pub(super) fn check_creation(view: &View<'_>, topic: &str) -> Result<(), Refusal
         return Err(Refusal::new(ErrorCode::InvalidTopicException, "An internal topic takes no import."));
     }
     Ok(())
-}
-
-/// Whether an importer would change the offsets of a group in a topic that is open. Its consumers may have committed newer ones.
-pub(crate) fn is_late(view: &View<'_>, client_id: Option<&[u8]>, job: &CoordinatorJob) -> bool {
-    if client_id != Some(IMPORT_CLIENT_ID.as_bytes()) {
-        return false;
-    }
-    let is_open = |name: &str| view.topic(TopicKey::Name(name)).is_ok_and(|topic| !topic.configs.contains_key(IMPORT_SETTING));
-    if let CoordinatorJob::OffsetCommit(request) = job {
-        request.topics.iter().any(|topic| is_open(&topic.name))
-    } else if let CoordinatorJob::OffsetDelete(request) = job {
-        request.topics.iter().any(|topic| is_open(&topic.name))
-    } else if let CoordinatorJob::AlterShareGroupOffsets(request) = job {
-        request.topics.iter().any(|topic| is_open(&topic.topic_name))
-    } else if let CoordinatorJob::DeleteShareGroupOffsets(request) = job {
-        request.topics.iter().any(|topic| is_open(&topic.topic_name))
-    } else {
-        matches!(job, CoordinatorJob::DeleteGroups(_))
-            && !view.cluster.topics().any(|topic| topic.configs.contains_key(IMPORT_SETTING))
-    }
 }
 
 /// Checks that the client may change this topic's settings. A change could end its import halfway.

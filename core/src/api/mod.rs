@@ -85,6 +85,8 @@ pub(crate) mod get_telemetry_subscriptions;
 mod groups_tests;
 pub(crate) mod heartbeat;
 pub mod import;
+#[doc(hidden)]
+pub mod import_fence;
 pub(crate) mod in_sync;
 pub(crate) mod incremental_alter_configs;
 pub(crate) mod init_producer_id;

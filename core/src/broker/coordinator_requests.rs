@@ -113,8 +113,9 @@ impl Broker {
         mut questions: Questions,
         out: &mut Outputs,
     ) {
-        if crate::api::import::is_late(&self.local.view_for(now, reply), client.id.as_deref(), &job) {
-            questions.iter_mut().for_each(|(log_id, _)| *log_id = log_id.and(Err(ErrorCode::PolicyViolation)));
+        if let Err(error) = crate::api::import_fence::check_offsets(&self.local.view_for(now, reply), client.id.as_deref(), &job)
+        {
+            questions.iter_mut().for_each(|(log_id, _)| *log_id = log_id.and(Err(error)));
         }
         let open = self.changes.is_change(reply.connection, &job).then(|| {
             let groups = questions.first().and_then(|(log_id, _)| self.groups(log_id.ok()?));

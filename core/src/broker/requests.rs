@@ -10,12 +10,15 @@ use super::verification::Writes;
 use super::work::Work;
 use crate::api::backup::BackupOrder;
 use crate::api::damage::DamageOrder;
+use crate::api::delete_records::DeleteRecordsJob;
 use crate::api::fetch::Patience;
+use crate::api::import_fence;
 use crate::api::produce::{self, ProduceJob};
 use crate::api::txn_offset_commit;
 use crate::api::verification::{Claim, refused_batch};
 use crate::api::write_txn_markers::MarkersJob;
 use crate::api::{Ask, AtOnce, ClientRequest, CoordinatorJob, ReplyTo, View, api_versions, share_acknowledge, share_fetch};
+use crate::controller::ControllerResponse;
 use crate::coordinator::Caller;
 use crate::coordinator::group::Client;
 use crate::ids::{ConnectionId, LogId, Offset, RequestNumber};
@@ -72,7 +75,12 @@ impl Broker {
             Ask::Metadata(request) => self.metadata(now, reply, request, out),
             Ask::ApiVersions(request) => api_versions::answer(&request, self.cluster().level(), is_controller, reply, out),
             Ask::FindCoordinator(request) => self.find_coordinator(now, reply, &request, out),
-            Ask::DeleteRecords(request) => self.after_commits(now, reply, AboutEnds::DeleteRecords(request), out),
+            Ask::DeleteRecords(request) => {
+                match import_fence::check_client(&self.local.view_of(now, reply), header.client_id.as_deref()) {
+                    Ok(()) => self.after_commits(now, reply, AboutEnds::DeleteRecords(request), out),
+                    Err(error) => reply.answer(&DeleteRecordsJob::refused(request, error).respond(), out),
+                }
+            }
             Ask::ElectLeaders(request) => self.elect_leaders(now, reply, &request, out),
             Ask::AlterReplicaLogDirs(request) => self.move_replicas(now, reply, &request, &folders, out),
             Ask::AtOnce(AtOnce::DescribeConfigs(request)) if let Some(order) = DamageOrder::of(&request) => {
@@ -85,7 +93,12 @@ impl Broker {
                 reply.answer(&self.answer_open_controllers(now, reply), out);
             }
             Ask::AtOnce(request) => request.answer(&View { folders: &folders, ..self.local.view_for(now, reply) }, reply, out),
-            Ask::Controller(job) => self.ask_controller(now, reply, address, job, out),
+            Ask::Controller(job) => {
+                match import_fence::check_admin(&self.local.view_of(now, reply), header.client_id.as_deref(), &job) {
+                    Ok(()) => self.ask_controller(now, reply, address, job, out),
+                    Err(error) => job.respond(&self.local.view_for(now, reply), ControllerResponse::Failed(error), reply, out),
+                }
+            }
             Ask::WriteTxnMarkers(request) => self.write_markers(now, reply, &request, out),
             Ask::Coordinators(job)
                 if now.monotonic < self.coordinators.commits_paused_until

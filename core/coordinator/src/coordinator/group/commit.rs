@@ -5,6 +5,7 @@
 //! Source: Kafka `OffsetMetadataManager`, `ClassicGroup.validateOffsetCommit`. Tests compare with the recorded answers of a real
 //! Kafka: the cases `txn-offset-*` in `tests/golden`.
 
+use super::adopted::is_spared;
 use super::classic::ClassicGroups;
 use super::consumer::Commits;
 use super::groups::Groups;
@@ -28,8 +29,11 @@ pub fn offsets(
     classic: &mut ClassicGroups,
     caller: Caller,
     client: &Client,
-    request: OffsetCommitRequest,
+    mut request: OffsetCommitRequest,
 ) {
+    for topic in &mut request.topics {
+        topic.partitions.retain(|it| !is_spared(groups, client, &request.group_id, &topic.name, it.partition_index));
+    }
     let allowed = may_commit(groups, turn, classic, client, &request);
     let now = turn.context.now.wall.0;
     // A record with Kafka's own `expire_timestamp` has no topic id, so the offset would outlive its topic.

@@ -151,7 +151,7 @@ impl Coordinator for Groups {
                 offsets::fetch(self, turn_now, &live.unknown_topics, caller, &client, request, true)
             }
             Question::Progress(question) => progress::decide(self, turn_now, caller, question),
-            Question::OffsetDelete(request) => offsets::delete(self, turn_now, classic, caller, request),
+            Question::OffsetDelete(request) => offsets::delete(self, turn_now, classic, caller, &client, request),
             Question::DescribeGroup(id) => listing::describe(self, turn_now, classic, caller, &client, id),
             Question::ListGroups(request) => listing::list(self, turn_now, classic, caller, &request),
             Question::DeleteGroup(id) => listing::delete(self, turn_now, classic, caller, &id),

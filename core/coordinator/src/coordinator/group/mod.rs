@@ -14,6 +14,7 @@
 //! | `members` | the type of a group |
 //! | `commit` | commits of offsets, also in transactions |
 //! | `offsets` | committed offsets, their look-ups and deletions |
+//! | `adopted` | the mark of offsets that come from another cluster |
 //! | `progress` | how far share groups have come in their partitions |
 //! | `known_topics` | which partitions are new to a share group |
 //! | `by_topic` | a small map for the topics of a group |
@@ -25,6 +26,8 @@
 //! Source: Kafka `GroupMetadataManager`, `OffsetMetadataManager`; KIP-62, 134, 345, 394, 429, 848; answers of a real Kafka 4.3.1.
 
 mod admission;
+#[doc(hidden)]
+pub mod adopted;
 mod ask;
 mod by_topic;
 mod classic;

@@ -3,6 +3,7 @@
 //! The coordinator stores each committed offset with the id of its topic. So the offsets of a deleted topic are gone, even if a
 //! new topic gets the same name. The module `expiry` removes their records later.
 
+use super::adopted::is_spared;
 use super::by_topic::ByTopic;
 use super::classic::{CONSUMER, ClassicGroups};
 use super::groups::{Groups, Members};
@@ -181,7 +182,17 @@ fn partition(number: i32, value: Option<&OffsetCommitValue>, error: Option<Error
 }
 
 /// OffsetDelete.
-pub fn delete(groups: &Groups, turn: &mut Turn<'_>, classic: &ClassicGroups, caller: Caller, request: OffsetDeleteRequest) {
+pub fn delete(
+    groups: &Groups,
+    turn: &mut Turn<'_>,
+    classic: &ClassicGroups,
+    caller: Caller,
+    client: &super::Client,
+    mut request: OffsetDeleteRequest,
+) {
+    for topic in &mut request.topics {
+        topic.partitions.retain(|it| !is_spared(groups, client, &request.group_id, &topic.name, it.partition_index));
+    }
     let refuse = |error: ErrorCode| {
         Answer::OffsetDelete(OffsetDeleteResponse { error_code: error.code(), ..OffsetDeleteResponse::default() })
     };
