@@ -5,7 +5,7 @@
 
 use crate::{Client, Failure, Retries, Target, metadata_request};
 use ottla_base::protocol::messages::metadata::MetadataResponse;
-use ottla_base::protocol::{Bytes, Request, decode_response, encode_request};
+use ottla_base::protocol::{ApiKey, Bytes, Request, decode_response, encode_request};
 use ottla_client_core::versions;
 use std::fmt::Debug;
 use std::pin::{Pin, pin};
@@ -69,7 +69,19 @@ impl Client {
 
     /// As [`Client::ask`].
     pub async fn ask_async<R: Request>(&mut self, target: Target, request: &R) -> Result<R::Response, Failure> {
-        let Some(carrier) = self.carrier.clone() else { return self.ask(target, request) };
+        if self.carrier.is_none() {
+            self.ask(target, request)
+        } else {
+            self.ask_in_async(versions(R::KEY).1, target, request).await
+        }
+    }
+
+    /// The same in one version, which may be one with topic ids.
+    pub async fn ask_in_async<R: Request>(&mut self, version: i16, target: Target, request: &R) -> Result<R::Response, Failure> {
+        let patience = self.request_timeout();
+        let Some(carrier) = self.carrier.clone() else {
+            return self.with_link(target, |link| link.ask_in(version, request, patience));
+        };
         if target == Target::Controller && self.controller.is_none() {
             self.learn_brokers(carrier.as_ref(), None).await?;
         }
@@ -77,7 +89,7 @@ impl Client {
         if broker.is_some_and(|id| !self.brokers.contains_key(&id)) {
             self.learn_brokers(carrier.as_ref(), Some(&[])).await?;
         }
-        self.carry(carrier.as_ref(), broker, request).await
+        self.carry(carrier.as_ref(), broker, version, request).await
     }
 
     /// As [`Client::persist`].
@@ -100,7 +112,8 @@ impl Client {
     }
 
     async fn learn_brokers(&mut self, carrier: &dyn Carrier, topics: Option<&[&str]>) -> Result<(), Failure> {
-        let metadata: MetadataResponse = self.carry(carrier, None, &metadata_request(topics)).await?;
+        let metadata: MetadataResponse =
+            self.carry(carrier, None, versions(ApiKey::Metadata).1, &metadata_request(topics)).await?;
         self.note_brokers(&metadata);
         Ok(())
     }
@@ -109,9 +122,9 @@ impl Client {
         &mut self,
         carrier: &dyn Carrier,
         broker: Option<i32>,
+        version: i16,
         request: &R,
     ) -> Result<R::Response, Failure> {
-        let version = versions(R::KEY).1;
         let (address, frame) = self.carry_frame(carrier, broker, encode_request(request, version, 0, &self.id)).await?;
         decode_response(frame, version).map(|(_, body)| body).map_err(|error| Failure::unreadable(&address, error))
     }

@@ -182,6 +182,13 @@ impl Client {
         Client { id: id.to_owned(), ..self }
     }
 
+    /// Changes the client id, also on the open connections. Returns the old one.
+    #[doc(hidden)]
+    pub fn rename(&mut self, id: String) -> String {
+        self.links.values_mut().for_each(|link| link.client_id.clone_from(&id));
+        std::mem::replace(&mut self.id, id)
+    }
+
     /// The same client, which waits only so long for one answer, like Kafka's `request.timeout.ms`. It still retries for its
     /// whole patience. [`Client::ask_for`] keeps its own time.
     pub fn with_request_timeout(self, request_timeout: Duration) -> Client {

@@ -34,7 +34,7 @@ pub(super) const CLIENT_ID: &str = "ottla";
 #[derive(Debug)]
 pub struct Link {
     address: String,
-    client_id: String,
+    pub(super) client_id: String,
     security: Security,
     stream: Stream,
     correlation_id: i32,
@@ -159,6 +159,13 @@ impl Link {
     pub fn ask<R: Request>(&mut self, request: &R, patience: Duration) -> Result<R::Response, Failure> {
         self.renew_login()?;
         let version = self.version::<R>()?;
+        self.exchange(request, version, patience)
+    }
+
+    /// The same in one version.
+    pub(super) fn ask_in<R: Request>(&mut self, version: i16, request: &R, patience: Duration) -> Result<R::Response, Failure> {
+        self.renew_login()?;
+        self.common_version(R::KEY, (version, version))?;
         self.exchange(request, version, patience)
     }
 
