@@ -37,10 +37,19 @@ impl Doomed {
     }
 }
 
-/// The id of the deleted backup and the time, if this is the name of a tombstone.
+/// The name of the deleted object and the time, if this is the name of a tombstone.
 pub(super) fn tombstone(name: &str) -> Option<(&str, i64)> {
     let (id, time) = name.split_once(DELETED)?;
     Some((id, time.parse().ok()?))
+}
+
+/// The name of the deleted object, if this is a tombstone after which no late write can come.
+pub(super) fn expired_tombstone(name: &str) -> Option<&str> {
+    tombstone(name).filter(|(_, time_ms)| host::unix_ms().saturating_sub(*time_ms) > RETRY_MS).map(|(deleted, _)| deleted)
+}
+
+pub(super) fn tombstone_of(name: &str) -> String {
+    format!("{name}{DELETED}{}", host::unix_ms())
 }
 
 fn file_name(name: &str) -> &str {
@@ -86,13 +95,13 @@ impl Repository {
     /// Writes the tombstones of these backups. Removes the old ones, each after the manifest that it may hide.
     async fn bury(&self, ids: &[String]) -> Result<()> {
         for name in self.beside_manifests().await? {
-            if let Some((id, _)) = tombstone(&name).filter(|(_, time_ms)| host::unix_ms().saturating_sub(*time_ms) > RETRY_MS) {
+            if let Some(id) = expired_tombstone(&name) {
                 self.store.delete(&[manifest_name(id)]).await?;
                 self.store.delete(&[manifest_name(&name)]).await?;
             }
         }
         for id in ids {
-            self.store.put(&manifest_name(&format!("{id}{DELETED}{}", host::unix_ms())), Vec::new()).await?;
+            self.store.put(&manifest_name(&tombstone_of(id)), Vec::new()).await?;
         }
         Ok(())
     }

@@ -1,14 +1,16 @@
 //! [`Lock`]: only one command at a time changes a place.
 //!
 //! ```text
-//! backups/locks/<random name>          a claim; its command writes it once
-//! backups/locks/<random name>.beat     a counter, which that command raises while it lives
+//! backups/locks/<random name>                   a claim; its command writes it once
+//! backups/locks/<random name>.beat              a counter, which that command raises while it lives
+//! backups/locks/<random name>.deleted-<time>    the tombstone of an expired claim, whose repeated write may be late
 //! ```
 //!
 //! A command writes its claim, and has the lock if a listing then shows no other. It deletes the claim of another command whose counter
-//! has stood still for a whole lease. So a command has had the lock all the time if its claim still exists. That needs neither
-//! conditional writes, which some stores lack, nor clocks that agree.
+//! has stood still for a whole lease. So a command has had the lock all the time if its claim still exists, and has no tombstone.
+//! That needs neither conditional writes, which some stores lack, nor clocks that agree.
 
+use super::deletion::{expired_tombstone, tombstone, tombstone_of};
 use crate::error::Result;
 use crate::host::{self, Store};
 use crate::parallel::both;
@@ -113,12 +115,11 @@ impl Lock {
 
     /// Fails if another command may have had the lock since this one took it.
     pub(super) async fn check(&self) -> Result<()> {
-        match self.store.length(&self.name).await {
-            Err(StoreError::Missing(_)) => {
-                Err(format!("the command has lost the lock of {}, which it did not renew in time", self.store.place()).into())
-            }
-            found => Ok(found.map(drop)?),
+        let names = names(&self.store).await?;
+        if names.contains(&self.name) && names.iter().filter_map(|name| tombstone(name)).all(|(claim, _)| claim != self.name) {
+            return Ok(());
         }
+        Err(format!("the command has lost the lock of {}, which it did not renew in time", self.store.place()).into())
     }
 }
 
@@ -131,9 +132,24 @@ async fn remove(store: &Store, claim: &str) -> Result<()> {
     Ok(store.delete(&[format!("{claim}{BEAT}"), claim.to_owned()]).await?)
 }
 
+/// Writes the tombstone of a claim. Removes the old ones, each after the claim that it may hide.
+async fn bury(store: &Store, claim: &str) -> Result<()> {
+    for name in names(store).await? {
+        if let Some(old) = expired_tombstone(&name) {
+            remove(store, old).await?;
+            store.delete(&[name]).await?;
+        }
+    }
+    Ok(store.put(&tombstone_of(claim), Vec::new()).await?)
+}
+
+async fn names(store: &Store) -> Result<Vec<String>> {
+    Ok(store.list(&format!("{BACKUPS}/locks")).await?.into_iter().map(|listed| listed.name).collect())
+}
+
 /// File managers and editors may have left other files beside the claims.
 async fn claims(store: &Store) -> Result<Vec<String>> {
-    let names = store.list(&format!("{BACKUPS}/locks")).await?.into_iter().map(|listed| listed.name);
+    let names = names(store).await?.into_iter();
     Ok(names.filter(|name| name.rsplit('/').next().is_some_and(|last| last.bytes().all(|it| it.is_ascii_hexdigit()))).collect())
 }
 
@@ -158,7 +174,10 @@ async fn await_vacancy(store: &Store) -> Result<()> {
             if beat.is_some() && beat != *first {
                 return Err(format!("{place} is locked by {command}; run this command again when that one has ended").into());
             }
-            if claim.is_orphan() || asked_at.saturating_sub(*since) >= Duration::from_millis(claim.lease_ms.into()) {
+            if claim.is_orphan() {
+                remove(store, &name).await?;
+            } else if asked_at.saturating_sub(*since) >= Duration::from_millis(claim.lease_ms.into()) {
+                bury(store, &name).await?;
                 remove(store, &name).await?;
             } else {
                 warn(format!("{place} has a lock of {command}; it expires in {} ms unless it is renewed", claim.lease_ms));
@@ -196,10 +215,15 @@ mod tests {
         store.put(&first.name, vec![r#"{"lease_ms":1}"#.into()]).await.unwrap();
         let second = Lock::take(&store, "second").await.unwrap();
         assert!(first.check().await.unwrap_err().to_string().contains("has lost the lock"));
+        // A repeated write of its claim arrives late.
+        store.put(&first.name, vec!["{}".into()]).await.unwrap();
+        assert!(first.check().await.unwrap_err().to_string().contains("has lost the lock"));
         first.release().await;
         second.check().await.unwrap();
         second.release().await;
-        assert!(store.list(BACKUPS).await.unwrap().iter().all(|left| left.name.ends_with(".keep")));
+        assert!(
+            store.list(BACKUPS).await.unwrap().iter().all(|left| left.name.ends_with(".keep") || tombstone(&left.name).is_some())
+        );
 
         let (space, id) = host::process().unwrap();
         let of = |space: &str, id| Claim { process: Some((space.to_owned(), id)), ..Claim::default() }.is_orphan();
