@@ -4,17 +4,20 @@ use crate::backup::{
     committed_records, connect, create_compacted, delete_a_price, open_transaction, produce, start, wait_until, words,
 };
 use crate::broker::{Broker, Process};
-use ottla_client::{Committed, Committer, Target, TopicPartition};
+use ottla_client::machines::fetch;
+use ottla_client::producer::{Producer, Settings, Transactional};
+use ottla_client::{Client, Committed, Committer, Draft, Target, TopicPartition};
 use ottla_core::api::import::IMPORT_CLIENT_ID;
 use ottla_core::protocol::ErrorCode;
 use ottla_core::protocol::messages::offset_fetch;
+use ottla_core::security::AclFilter;
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 
-const FINISH: &str = "adopt finish --quiet-ms 0";
+pub const FINISH: &str = "adopt finish --quiet-ms 0";
 
 /// Starts the command, and waits until so many partitions have caught up.
-fn follow(source: &Broker, target: &Broker, partitions: usize) -> Process {
+pub fn follow(source: &Broker, target: &Broker, partitions: usize) -> Process {
     let process = Process::start(target.command(&["adopt", "--from", &source.address]).stderr(Stdio::null()));
     let status = || String::from_utf8(target.tool(&words("adopt status")).stdout).unwrap();
     wait_until("the copy catches up", || status().matches("caught up").count() == partitions);
@@ -131,7 +134,7 @@ fn a_copy_that_has_missed_a_topic_or_a_tombstone_does_not_finish() {
 }
 
 /// The offset of a group in the first partition of `orders`, with its metadata.
-fn offset(broker: &Broker, group: &str) -> Option<(i64, String)> {
+pub fn offset(broker: &Broker, group: &str) -> Option<(i64, String)> {
     let (mut client, groups) =
         (connect(broker), offset_fetch::request::Groups { group_id: group.into(), topics: None, ..Default::default() });
     client.committed(group, None).unwrap();
@@ -140,7 +143,7 @@ fn offset(broker: &Broker, group: &str) -> Option<(i64, String)> {
     Some((one.committed_offset, one.metadata.as_deref().unwrap_or_default().to_owned()))
 }
 
-fn commit(broker: &Broker, group: &str, offset: i64) {
+pub fn commit(broker: &Broker, group: &str, offset: i64) {
     let offsets = [(TopicPartition::new(&"orders".into(), 0), Committed::at(offset))].into();
     connect(broker).commit(group, Committer::OUTSIDE, &offsets).unwrap();
 }
@@ -252,4 +255,79 @@ fn a_topic_that_replaces_the_only_copy_does_not_end_the_adoption() {
     connect(&target).delete_topic("orders").unwrap();
     wait_until("the finish", || target.tool(&words(FINISH)).status.success());
     assert_eq!(committed_records(&target, "orders", 0), committed_records(&source, "orders", 0));
+}
+
+#[test]
+fn a_right_that_the_source_has_revoked_does_not_move() {
+    let (source, target) = (start("adopt-revoked"), start("adopt-revoked-target"));
+    produce(&source, "orders", "a\n");
+    source.print(&words("acl allow alice --operation read --topic orders"));
+    source.print(&words("acl allow bob --operation read --topic orders"));
+    target.print(&words("acl allow monitor --operation describe --cluster"));
+    drop(follow(&source, &target, 1));
+    let of = |user: &str| [AclFilter { principal: Some(format!("User:{user}")), ..AclFilter::default() }];
+    connect(&source).delete_acls(&of("alice")).unwrap();
+    let refused = target.tool(&words(FINISH));
+    assert!(
+        !refused.status.success() && String::from_utf8_lossy(&refused.stderr).contains("ACL: ALLOW User:alice"),
+        "{refused:?}"
+    );
+    connect(&target).delete_acls(&of("alice")).unwrap();
+    target.print(&words(FINISH));
+
+    // The adoption of a further topic leaves the ACLs of the first one to Ottla.
+    connect(&target).delete_acls(&of("bob")).unwrap();
+    produce(&source, "later", "b\n");
+    drop(follow(&source, &target, 1));
+    target.print(&words("acl allow carol --operation read --topic later"));
+    assert!(!target.tool(&words(FINISH)).status.success());
+    target.print(&words(&format!("{FINISH} --keep-own-acls")));
+    let listed = target.print(&words("acl list"));
+    assert_eq!(["alice", "bob", "carol", "monitor"].map(|user| listed.contains(user)), [false, false, true, true]);
+}
+
+#[test]
+fn a_topic_that_overrides_every_setting_moves() {
+    let (source, target) = (start("adopt-settings"), start("adopt-settings-target"));
+    produce(&source, "orders", "a\n");
+    let orders = ottla_client::Resource::topic("orders");
+    let settings = |broker| {
+        let all = connect(broker).configs(&orders, &[]).unwrap().into_iter().filter(|it| !it.name.contains("throttled"));
+        Vec::from_iter(all.map(|it| (it.name, it.value, it.config_source)))
+    };
+    let defaults = settings(&source);
+    let edits = Vec::from_iter(defaults.iter().map(|(name, value, _)| (name.as_str(), value.as_deref())));
+    connect(&source).alter_configs(&orders, &edits).unwrap();
+    let odd = [("min.cleanable.dirty.ratio", Some(".0001")), ("cleanup.policy", Some("")), ("preallocate", Some("TRUE"))];
+    connect(&source).alter_configs(&orders, &odd).unwrap();
+    drop(follow(&source, &target, 1));
+    target.print(&words(FINISH));
+    assert_eq!(settings(&target), settings(&source));
+}
+
+#[test]
+fn a_transaction_whose_abort_is_compacted_away_stays_hidden() {
+    let (source, target) = (start("adopt-unmarked"), start("adopt-unmarked-target"));
+    let settings = "--config cleanup.policy=compact --config max.compaction.lag.ms=1 --config delete.retention.ms=0";
+    source.print(&words(&format!("topic create orders --partitions 1 {settings}")));
+    let transactional = Some(Transactional { id: "writer".into(), timeout_ms: 600_000 });
+    let mut producer = Producer::start(connect(&source), Settings { transactional, ..Settings::default() }, &["orders"]).unwrap();
+    let write = |producer: &mut Producer<Client>, text: &str| {
+        let record = Draft { key: Some(text.as_bytes()), value: Some(text.as_bytes()), ..Draft::default() };
+        producer.add_now("orders", Some(0), &record).and_then(|()| producer.flush()).unwrap();
+    };
+    write(&mut producer, "aborted");
+    drop(follow(&source, &target, 1));
+    producer.abort().unwrap();
+    write(&mut producer, "kept");
+    producer.commit().unwrap();
+    let (mut client, asked) = (connect(&source), [(TopicPartition::new(&"orders".into(), 0), 0)]);
+    let request = fetch::request(&asked, fetch::Options { is_committed: false, wait_ms: 0, bytes: 1, partition_bytes: 1 });
+    wait_until("the marker is gone", || {
+        source.feed(&words("produce orders --key-separator :"), "other:other\n");
+        let records = client.ask(Target::Any, &request).unwrap().responses.remove(0).partitions.remove(0).records;
+        records.unwrap().into_bytes().starts_with(&2_i64.to_be_bytes())
+    });
+    target.print(&words(&format!("{FINISH} --skip-verify")));
+    assert_eq!(committed_records(&target, "orders", 0)[0].2, "kept");
 }

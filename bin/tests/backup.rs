@@ -5,6 +5,8 @@ mod leaderless;
 mod letters;
 mod nightly;
 mod places;
+mod relay;
+mod stalled;
 
 use crate::broker::{Broker, Process, ottla};
 use ottla_client::producer::{Producer, Settings, Transactional};

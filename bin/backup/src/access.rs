@@ -182,7 +182,7 @@ impl Cluster {
             }
             for edit in edits {
                 match self.client.alter_configs_async(&resource, &[edit]).await {
-                    Err(failure) if !failure.may_pass() => {
+                    Err(failure) if !failure.may_pass() && !failure.is(ErrorCode::PolicyViolation) => {
                         warn(format!("this cluster does not take the setting {}: {failure}", edit.0))
                     }
                     outcome => outcome?,

@@ -32,6 +32,8 @@ pub(crate) struct Cluster {
     pub client: Client,
     /// The partitions that a backup does without, because they have no leader.
     pub away: BTreeSet<TopicPartition>,
+    /// The ids of the command's copies. Another topic with such a name has no leader.
+    pub copy_ids: BTreeMap<String, String>,
     leaders: BTreeMap<TopicPartition, Leader>,
 }
 
@@ -43,7 +45,7 @@ pub(crate) fn passing(about: impl std::fmt::Display) -> Error {
 impl Cluster {
     pub(crate) fn new(client: Client) -> Cluster {
         let client = host::connect(client.with_request_timeout(REQUEST_TIMEOUT));
-        Cluster { client, away: BTreeSet::new(), leaders: BTreeMap::new() }
+        Cluster { client, away: BTreeSet::new(), copy_ids: BTreeMap::new(), leaders: BTreeMap::new() }
     }
 
     /// The cluster that a command imports into.
@@ -85,6 +87,11 @@ impl Cluster {
             self.load_leaders(Some(&[at.topic.as_str()])).await?;
         }
         let leader = *self.leaders.get(at).ok_or_else(|| Failure::of(ErrorCode::UnknownTopicOrPartition, at))?;
+        if self.copy_ids.get(at.topic.as_str()).is_some_and(|id| *id != leader.topic_id.to_string()) {
+            // It may pass: the broker may still know an earlier topic.
+            let message = Some("another topic has replaced the copy".to_owned());
+            return Err(Failure::Told { code: ErrorCode::UnknownTopicId, message, about: at.to_string() }.into());
+        }
         if leader.broker < 0 { Err(passing(at)) } else { Ok(leader) }
     }
 

@@ -98,7 +98,7 @@ fn check(code: i16, group: &str) -> Result<()> {
 /// Explains why a coordinator has refused to change the offsets of a group.
 pub(crate) fn explain_refusal(error: Error, group: &str) -> Error {
     if error.is(ErrorCode::PolicyViolation) {
-        return format!("another command has opened the topics meanwhile, so group {group} keeps its offsets").into();
+        return format!("the topics were opened or deleted meanwhile, so group {group} keeps its offsets").into();
     }
     error
 }

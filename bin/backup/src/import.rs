@@ -8,12 +8,14 @@ use ottla_client::{Failure, Target, TopicPartition};
 use ottla_core::ids::{LeaderEpoch, Offset};
 use ottla_core::protocol::ErrorCode;
 use ottla_core::protocol::messages::describe_producers::response::ActiveProducers;
-use ottla_core::protocol::messages::produce::{ProduceRequest, request};
+use ottla_core::protocol::messages::produce::{ProduceRequest, ProduceResponse, request};
 use ottla_core::record::{EndMarker, ImportRun, import_end};
 use std::collections::BTreeMap;
 
 /// The leader answers after so many milliseconds at the latest, before the client gives up.
 const COMMIT_MS: i32 = 15_000;
+/// The first version of Produce with topic ids.
+const PRODUCE_BY_ID: i16 = 13;
 
 /// Adds a marker that aborts the open transaction of this producer.
 pub(crate) fn push_abort(run: &mut ImportRun, open: &ActiveProducers) -> Result<()> {
@@ -103,17 +105,26 @@ impl Cluster {
         broker: i32,
         records: &BTreeMap<TopicPartition, Vec<Bytes>>,
     ) -> BTreeMap<TopicPartition, Result<Offset>> {
-        let data = |index, batches: &Vec<Bytes>| request::PartitionData { index, records: Some(batches.clone().into()) };
-        let topics = TopicPartition::by_topic(records, data).into_iter();
-        let topic_data =
-            topics.map(|(name, partition_data)| request::TopicData { name, partition_data, ..Default::default() }).collect();
-        let request = ProduceRequest { transactional_id: None, acks: Acks::All as i16, timeout_ms: COMMIT_MS, topic_data };
-        let mut answers = self.client.ask_async(Target::Broker(broker), &request).await.map(produce::read);
+        let mut answers = self.produce(broker, records).await.map(produce::read);
         let mut answer = |at: &TopicPartition| -> Result<Offset> {
-            let end =
-                answers.as_mut().map_err(|failure| failure.clone())?.remove(at).ok_or_else(|| Failure::unmentioned(at))??;
+            let end = answers.as_mut().map_err(|error| error.clone())?.remove(at).ok_or_else(|| Failure::unmentioned(at))??;
             end.map(Offset).ok_or_else(|| passing(at))
         };
         records.keys().map(|at| (at.clone(), answer(at))).collect()
+    }
+
+    /// The request names the topics by their ids, so that no batch reaches a later topic. The answer has their names.
+    async fn produce(&mut self, broker: i32, records: &BTreeMap<TopicPartition, Vec<Bytes>>) -> Result<ProduceResponse> {
+        let data = |index, batches: &Vec<Bytes>| request::PartitionData { index, records: Some(batches.clone().into()) };
+        let (mut topic_data, mut names) = (Vec::new(), BTreeMap::new());
+        for (name, partition_data) in TopicPartition::by_topic(records, data) {
+            let topic_id = self.leader(&TopicPartition::new(&name, partition_data[0].index)).await?.topic_id;
+            topic_data.push(request::TopicData { topic_id, partition_data, ..Default::default() });
+            names.insert(topic_id.0, name);
+        }
+        let request = ProduceRequest { transactional_id: None, acks: Acks::All as i16, timeout_ms: COMMIT_MS, topic_data };
+        let mut answer = self.client.ask_in_async(PRODUCE_BY_ID, Target::Broker(broker), &request).await?;
+        answer.responses.iter_mut().for_each(|topic| topic.name = names.remove(&topic.topic_id.0).unwrap_or_default());
+        Ok(answer)
     }
 }

@@ -10,6 +10,7 @@
 //! | `adopt` | from a running Kafka into Ottla |
 //! | `tiered` | `ottla tiered`: from the objects of tiered storage into a new cluster |
 //! | `target`, `import`, `origin` | creates and opens the topics of an import; writes their batches; names their sources |
+//! | `fence` | keeps a stalled command from changing topics that are open or replaced |
 //! | `topics`, `groups`, `access`, `letters` | reads and writes all that is no record |
 //! | `cluster`, `fetch` | finds leaders, and reads whole batches |
 //! | `host`, `real` | all that a command asks of its surroundings; the only file with I/O |
@@ -23,6 +24,7 @@ mod adopt;
 mod backup;
 mod cluster;
 mod error;
+mod fence;
 mod fetch;
 mod groups;
 #[doc(hidden)]

@@ -18,6 +18,10 @@ pub enum Mutant {
     DeletedGroupStays,
     /// `finish` lists the topics and their partitions only at its start.
     FinishListsOnce,
+    /// A stalled command may change settings and ACLs after another one has opened the topics.
+    NoFence,
+    /// `finish` passes over an ACL that the source has revoked while no `adopt` ran.
+    RevokedAclStays,
     /// `create` neither pauses commits nor looks for them.
     CutIgnoresCommits,
 }

@@ -8,6 +8,7 @@
 //! ```
 //!
 //! With `id=`, the cluster gives the copy the id of its original, unless it has had that id. SQL queries go on only in such a copy.
+//! If Ottla had ACLs of its own when an adoption began, `acls=<their checksum>` stands before that word.
 
 use crate::topics::Topic;
 use std::fmt;
@@ -15,7 +16,7 @@ use std::fmt;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Origin<'a> {
     Backup { backup: &'a str, original: &'a str, keeps_id: bool },
-    Adoption { original: &'a str, source: &'a str, keeps_id: bool },
+    Adoption { original: &'a str, source: &'a str, own_acls: Option<&'a str>, keeps_id: bool },
     Tiered { cluster: &'a str, topic: &'a str, generations: &'a str, id: &'a str },
 }
 
@@ -25,7 +26,10 @@ impl Origin<'_> {
             ["backup", backup, last] => {
                 last.split_once('=').map(|(word, original)| Origin::Backup { backup, original, keeps_id: word == "id" })
             }
-            ["adopt", original, source, ref rest @ ..] => Some(Origin::Adoption { original, source, keeps_id: !rest.is_empty() }),
+            ["adopt", original, source, ref rest @ ..] => {
+                let word = |name: &str| rest.iter().find_map(|word| word.strip_prefix(name));
+                Some(Origin::Adoption { original, source, own_acls: word("acls="), keeps_id: word("id=").is_some() })
+            }
             ["tiered", cluster, topic, generations, last] => {
                 last.strip_prefix("id=").map(|id| Origin::Tiered { cluster, topic, generations, id })
             }
@@ -40,8 +44,11 @@ impl fmt::Display for Origin<'_> {
             Origin::Backup { backup, original, keeps_id } => {
                 write!(out, "backup {backup} {}={original}", if keeps_id { "id" } else { "of" })
             }
-            Origin::Adoption { original, source, keeps_id: true } => write!(out, "adopt {original} {source} id={original}"),
-            Origin::Adoption { original, source, keeps_id: false } => write!(out, "adopt {original} {source}"),
+            Origin::Adoption { original, source, own_acls, keeps_id } => {
+                write!(out, "adopt {original} {source}")?;
+                own_acls.map_or(Ok(()), |checksum| write!(out, " acls={checksum}"))?;
+                if keeps_id { write!(out, " id={original}") } else { Ok(()) }
+            }
             Origin::Tiered { cluster, topic, generations, id } => write!(out, "tiered {cluster} {topic} {generations} id={id}"),
         }
     }
@@ -60,7 +67,14 @@ mod tests {
 
     #[test]
     fn each_stored_form_is_read_and_written_back() {
-        for text in ["backup 1-2 id=A", "backup 1-2 of=A", "adopt A h:1,i:2 id=A", "adopt A h:1", "tiered 0f t 4,17 id=A"] {
+        for text in [
+            "backup 1-2 id=A",
+            "backup 1-2 of=A",
+            "adopt A h:1,i:2 id=A",
+            "adopt A h:1",
+            "adopt A h:1 acls=7f id=A",
+            "tiered 0f t 4,17 id=A",
+        ] {
             assert_eq!(Origin::parse(text).unwrap().to_string(), text);
         }
         assert_eq!(Origin::parse("backup 7 of=A"), Some(Origin::Backup { backup: "7", original: "A", keeps_id: false }));

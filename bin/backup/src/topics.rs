@@ -7,7 +7,7 @@ use ottla_core::config::{IMPORT_SETTING, Source};
 use ottla_core::controller::is_internal_topic;
 use ottla_core::protocol::messages::metadata::MetadataRequest;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) type Settings = BTreeMap<String, String>;
 
@@ -37,6 +37,13 @@ pub(crate) struct Topic {
     pub settings: Settings,
     /// The values of [`INHERITED`] that it does not override.
     pub inherited: Settings,
+}
+
+/// A topic that is being imported, with the one that it is to equal.
+#[derive(Clone, Debug)]
+pub(crate) struct Pair {
+    pub original: Topic,
+    pub copy: Topic,
 }
 
 /// The options that choose topics.
@@ -96,10 +103,19 @@ impl Topic {
 impl Cluster {
     /// The selected topics by name, without those of coordinators. Retries.
     pub(crate) async fn topics(&mut self, selection: &Selection) -> Result<BTreeMap<String, Topic>> {
-        self.retry(async |cluster| cluster.describe(None, selection).await).await
+        self.retry(async |cluster| cluster.describe(None, |name| selection.has(name)).await).await
     }
 
-    /// The same, but no broker that answers knows a further topic or partition. One that is cut off from the controller has an old list.
+    /// Those of these topics that exist. Retries.
+    pub(crate) async fn topics_among(&mut self, names: impl IntoIterator<Item = &String>) -> Result<BTreeMap<String, Topic>> {
+        let names: BTreeSet<&str> = names.into_iter().map(String::as_str).collect();
+        if names.is_empty() {
+            return Ok(BTreeMap::new());
+        }
+        self.retry(async |cluster| cluster.describe(None, |name| names.contains(name)).await).await
+    }
+
+    /// As [`Cluster::topics`], but no broker that answers knows a further topic or partition. One that is cut off from the controller has an old list.
     pub(crate) async fn newest_topics(&mut self, selection: &Selection) -> Result<BTreeMap<String, Topic>> {
         let request = MetadataRequest { topics: None, allow_auto_topic_creation: false, ..Default::default() };
         self.retry(async |cluster| {
@@ -108,7 +124,7 @@ impl Cluster {
                 let answer = cluster.client.ask_async(Target::Broker(broker), &request).await;
                 lists.extend(answer.into_iter().flat_map(|answer| answer.topics).filter(|topic| !topic.is_internal));
             }
-            let topics = cluster.describe(None, selection).await?;
+            let topics = cluster.describe(None, |name| selection.has(name)).await?;
             let unknown = lists.iter().filter_map(|listed| Some((listed.name.as_deref()?, listed))).find(|(name, listed)| {
                 let is_known =
                     |own: &Topic| own.id == listed.topic_id.to_string() && own.partitions().count() >= listed.partitions.len();
@@ -124,13 +140,13 @@ impl Cluster {
 
     /// One topic. Retries, also while it is unknown.
     pub(crate) async fn topic(&mut self, name: &str) -> Result<Topic> {
-        let found = self.retry(async |cluster| cluster.describe(Some(&[name]), &Selection::default()).await).await?.remove(name);
+        let found = self.retry(async |cluster| cluster.describe(Some(&[name]), |_| true).await).await?.remove(name);
         found.ok_or_else(|| Failure::unmentioned(name).into())
     }
 
-    async fn describe(&mut self, names: Option<&[&str]>, selection: &Selection) -> Result<BTreeMap<String, Topic>> {
+    async fn describe(&mut self, names: Option<&[&str]>, is_chosen: impl Fn(&str) -> bool) -> Result<BTreeMap<String, Topic>> {
         let (mut listed, mut topics) = (self.client.topics_async(names).await?.0, BTreeMap::new());
-        listed.retain(|topic| !topic.is_internal && !is_internal_topic(&topic.name) && selection.has(&topic.name));
+        listed.retain(|topic| !topic.is_internal && !is_internal_topic(&topic.name) && is_chosen(&topic.name));
         for listed in listed.chunks(TOPICS_PER_REQUEST) {
             let names: Vec<&str> = listed.iter().map(|topic| topic.name.as_str()).collect();
             let described = self.client.configs_of_topics_async(&names, &[]).await?;

@@ -86,6 +86,7 @@ impl Copier {
             self.runs.retain(|at, _| is_same(at));
             self.stopped.retain(is_same);
             self.share.clone_from(share);
+            self.clusters.target.copy_ids = share.iter().map(|(at, job)| (at.topic.to_string(), job.ids.1.clone())).collect();
         }
     }
 
@@ -181,7 +182,7 @@ impl Copier {
         let Some(cursor) = self.cursors.get_mut(at) else { return Ok(0) };
         cursor.start = cursor.start.max(fetched.log_start);
         if cursor.copy_start < cursor.start && cursor.start <= cursor.end.0 {
-            cursor.copy_start = self.clusters.target.client.delete_records_async(&at.topic, at.partition, cursor.start).await?;
+            cursor.copy_start = self.clusters.target.delete_before(at, cursor.start).await?;
         }
         if let Some(number) = fetched.batches.iter().position(Batch::is_stand_in).filter(|_| self.share[at].is_tiered) {
             // The copy shows its open transactions only when it has all batches before the stand-in.

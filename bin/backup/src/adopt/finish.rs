@@ -3,15 +3,16 @@
 
 use super::copier::{Copier, Share, shares};
 use super::offsets::{marked, opened, remove_gone, restore_final, unmark};
-use super::survey::{Clusters, NOTHING_ADOPTED, Options, Pair, REMEDY, Survey, ids, or_nothing, origin};
+use super::survey::{Clusters, NOTHING_ADOPTED, Options, REMEDY, Survey, ids, or_nothing, origin};
 use crate::cluster::{Cluster, Extents};
 use crate::error::{Result, some_of};
 use crate::groups::{ActiveGroups, Groups, Pending, keep_topics};
 use crate::host::{self, say};
 use crate::mutant::Mutant;
 use crate::progress::{Progress, warn};
-use crate::topics::Topic;
+use crate::topics::{Pair, Topic};
 use ottla_client::{LATEST, Resource, TopicPartition};
+use ottla_core::coordinator::group::adopted::FINISH_CLIENT_ID;
 use ottla_core::ids::Offset;
 use ottla_core::protocol::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,6 +30,9 @@ pub(super) struct Finish {
     skip_verify: bool,
     #[command(flatten)]
     active: ActiveGroups,
+    /// Go on although Ottla has ACLs that the source lacks, and that it did not have when the adoption began.
+    #[arg(long)]
+    keep_own_acls: bool,
     /// Open the topics as they are, because the source is lost. The copies may lack records, and have parts of transactions.
     #[arg(long)]
     without_source: bool,
@@ -40,7 +44,8 @@ impl Finish {
         if self.without_source {
             return self.open_as_they_are().await;
         }
-        let (target, selection) = (&mut Cluster::new(self.options.reach.client()), self.options.selection.clone());
+        let (target, selection) =
+            (&mut Cluster::new(self.options.reach.client().named(FINISH_CLIENT_ID)), self.options.selection.clone());
         self.options = match self.options.with_source().await {
             // An earlier run may have been killed right after the opening.
             Err(error) if error.to_string() == NOTHING_ADOPTED => {
@@ -57,6 +62,7 @@ impl Finish {
         self.require_same_topics(clusters, &survey).await?;
         require_rest(&mut clusters.source, &extents).await?;
         clusters.source.retry(async |source| require_no_transaction(source, &extents).await).await?;
+        clusters.copy_acls(&survey, &mut BTreeSet::new()).await?;
         let (threads, progress) = (self.options.threads, Progress::new("copied"));
         threads
             .map(&shares(&survey, threads.count()), || (), async |(), share| self.catch_up(share, &extents, &progress).await)
@@ -72,19 +78,21 @@ impl Finish {
         }
         self.active.check("in Ottla", &remove_gone(&mut clusters.target, &groups, &survey).await?)?;
         self.active.check("in Ottla", &clusters.target.set_offsets(&marked(groups.clone())).await?)?;
-        copy_the_rest(clusters).await?;
-        threads
-            .map(&partitions, || self.options.clusters(), async |clusters, at| end_import(clusters, at, extents[at].end).await)
-            .await?;
+        copy_the_rest(clusters, &survey).await?;
+        let with_copies =
+            || Clusters { target: Cluster::with_copies(&self.options.reach, survey.copies()), ..self.options.clusters() };
+        threads.map(&partitions, with_copies, async |clusters, at| end_import(clusters, at, extents[at].end).await).await?;
         self.require_no_change(clusters, &survey, &extents, &groups).await?;
         // The mark stays until the topics are open. After a kill, the next run must still know these offsets as copies.
         self.active.check("in Ottla", &clusters.target.set_offsets(&marked(groups.clone())).await?)?;
-        clusters.target.open(&survey.followed.iter().map(|pair| pair.copy.name.as_str()).collect::<Vec<_>>()).await?;
+        clusters.target.open(&survey.followed).await?;
         let settled = async {
             self.active.check("in Ottla", &restore_final(target, &groups, &survey).await?)?;
             self.require_no_change(clusters, &survey, &extents, &groups).await
         };
-        settled.await.map_err(|error| format!("the topics are open, but may lack the newest records or offsets: {error}"))?;
+        settled
+            .await
+            .map_err(|error| format!("the topics are open, but may lack the newest records, offsets or ACLs: {error}"))?;
         say!("{} topics and {} groups have moved. Start the clients with Ottla's address.", survey.followed.len(), groups.len());
         Ok(())
     }
@@ -93,9 +101,15 @@ impl Finish {
     async fn align(&self, clusters: &mut Clusters) -> Result<Survey> {
         let mut survey = clusters.survey(&self.options.selection).await?;
         survey.require_none_stopped()?;
+        if survey.followed.is_empty() {
+            return Err(NOTHING_ADOPTED.into());
+        }
         clusters.require_level(&survey).await?;
         clusters.require_no_reader(&survey).await?;
         for Pair { original, copy } in &mut survey.followed {
+            if copy.partitions > original.partitions {
+                return Err(format!("topic {} has more partitions in Ottla than at the source; {REMEDY}", copy.name).into());
+            }
             clusters.target.align(original, copy).await?;
             copy.partitions = original.partitions;
         }
@@ -127,7 +141,7 @@ impl Finish {
         Err(format!("these topics were created, deleted or changed while the command ran: {changed}").into())
     }
 
-    /// Fails if the source has topics, partitions, records or offsets that the command has not copied.
+    /// Fails if the source has topics, partitions, records, offsets or ACLs that the command has not copied.
     async fn require_no_change(
         &self,
         clusters: &mut Clusters,
@@ -140,6 +154,7 @@ impl Finish {
         let differs = |id: &&String| now.get(*id).map(|it| &it.offsets) != groups.get(*id).map(|it| &it.offsets);
         let moved: BTreeSet<String> = now.keys().chain(groups.keys()).filter(differs).cloned().collect();
         self.active.check("at the source", &Vec::from_iter(moved))?;
+        clusters.acls(survey).await?.require_copied(survey, self.keep_own_acls)?;
         require_rest(&mut clusters.source, extents).await
     }
 
@@ -178,12 +193,12 @@ impl Finish {
     }
 
     async fn open_as_they_are(&self) -> Result<()> {
-        let target = || Cluster::target(&self.options.reach);
-        let mut copies = target().topics(&self.options.selection).await?;
+        let mut copies = Cluster::target(&self.options.reach).topics(&self.options.selection).await?;
         copies.retain(|_, copy| origin(copy).is_some());
         if copies.is_empty() {
             return Err(NOTHING_ADOPTED.into());
         }
+        let target = || Cluster::with_copies(&self.options.reach, copies.values());
         let partitions: Vec<_> = copies.values().flat_map(Topic::partitions).collect();
         let ends = async || target().retry(async |target| target.offsets(&partitions, LATEST).await).await;
         let before = ends().await?;
@@ -204,7 +219,7 @@ impl Finish {
         for id in unmark(&mut target(), |topic| copies.contains_key(topic)).await? {
             warn(format!("group {id} is in use in Ottla, so its offsets lack the metadata of the source"));
         }
-        target().open(&copies.keys().map(String::as_str).collect::<Vec<_>>()).await?;
+        target().open_as_they_are(&Vec::from_iter(copies.values())).await?;
         say!("{} topics are open for producers.", copies.len());
         Ok(())
     }
@@ -233,24 +248,21 @@ async fn require_no_transaction(source: &mut Cluster, extents: &Extents) -> Resu
     Ok(())
 }
 
-/// Copies ACLs, quotas and the settings of groups.
-async fn copy_the_rest(clusters: &mut Clusters) -> Result<()> {
+/// Copies quotas and the settings of groups.
+async fn copy_the_rest(clusters: &mut Clusters, survey: &Survey) -> Result<()> {
     for (user, why) in or_nothing("users", super::dry_run::of_users(clusters).await)? {
         warn(format!("Ottla lacks {user}: {why}"));
     }
     let Clusters { source, target } = clusters;
-    if let Some(acls) = or_nothing("ACLs", source.acls().await)? {
-        target.add_acls(&acls).await?;
-        let own = some_of(target.acls().await?.unwrap_or_default().difference(&acls));
-        if !own.is_empty() {
-            warn(format!("Ottla has ACLs that the source lacks or has revoked: {own}"));
-        }
-    }
     let mut settings = or_nothing("settings of groups", source.settings().await)?;
     settings.retain(|settings| settings.kind != Resource::BROKER);
-    target.add_settings(&settings).await?;
-    target.add_letters(&settings, false).await?;
-    target.add_quotas(&or_nothing("quotas", source.quotas().await)?).await
+    let quotas = or_nothing("quotas", source.quotas().await)?;
+    let add = async |target: &mut Cluster| {
+        target.add_settings(&settings).await?;
+        target.add_letters(&settings, false).await?;
+        target.add_quotas(&quotas).await
+    };
+    target.during(survey.copies().next(), add).await
 }
 
 async fn end_import(clusters: &mut Clusters, at: &TopicPartition, end: i64) -> Result<()> {

@@ -1,18 +1,18 @@
 //! `ottla adopt` without a command: threads copy the records, while this loop copies topics, settings, ACLs and group offsets.
 //! It outlasts failures of both clusters, and ends when `ottla adopt finish` has opened the topics.
 
+use super::acls::own_at_first;
 use super::copier::{Copier, Share, shares};
-use super::survey::{Clusters, Options, Pair, REMEDY, Survey, ids};
-use crate::backup::queries::Queries;
+use super::survey::{Clusters, Options, REMEDY, Survey, ids, origin};
 use crate::cluster::{Cluster, Offsets};
 use crate::error::{Result, some_of};
 use crate::host::{self, say};
 use crate::parallel::{both, locked};
 use crate::progress::{size, warn};
 use crate::target::Replication;
-use crate::topics::Topic;
+use crate::topics::{Pair, Topic};
 use ottla_client::LATEST;
-use ottla_core::security::{Acl, AclFilter};
+use ottla_core::security::Acl;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -28,6 +28,10 @@ struct Follower<'a> {
     clusters: Clusters,
     /// The source's ACLs at the last look.
     acls: BTreeSet<Acl>,
+    /// The checksum of Ottla's own ACLs when the adoption began.
+    own_acls: Option<String>,
+    /// The ids of the originals that this run has tried to copy, and has not seen beside their copies since.
+    unconfirmed: BTreeSet<String>,
     /// The topics that this run has followed, with the ids of their copies.
     followed: BTreeMap<String, String>,
     /// The ids of originals whose copies got a new id, and were deleted for a SQL query.
@@ -36,8 +40,18 @@ struct Follower<'a> {
 }
 
 pub(super) async fn run(options: &Options, replication: Replication) -> Result<()> {
-    let (acls, followed, renamed, last_line) = Default::default();
-    let mut follower = Follower { options, replication, clusters: options.clusters(), acls, followed, renamed, last_line };
+    let (acls, own_acls, unconfirmed, followed, renamed, last_line) = Default::default();
+    let mut follower = Follower {
+        options,
+        replication,
+        clusters: options.clusters(),
+        acls,
+        own_acls,
+        unconfirmed,
+        followed,
+        renamed,
+        last_line,
+    };
     let survey = follower.begin().await?;
     let shared: Vec<Mutex<Share>> = (0..options.threads.count()).map(|_| Mutex::default()).collect();
     let (is_over, bytes) = (AtomicBool::new(false), AtomicU64::new(0));
@@ -83,6 +97,10 @@ impl Follower<'_> {
                 say!("Following {}. When its clients have stopped, run `ottla adopt finish`.", self.options.from.join(","))
             }
         }
+        self.own_acls = match survey.followed.first() {
+            Some(pair) => own_at_first(&pair.copy).map(str::to_owned),
+            None => self.clusters.acls(&survey).await?.own(),
+        };
         Ok(survey)
     }
 
@@ -92,10 +110,13 @@ impl Follower<'_> {
             |what: &str, outcome: Result<()>| outcome.unwrap_or_else(|error| warn(format!("{what} have to wait: {error}")));
         while !self.is_finished(&survey) {
             let began = host::now();
-            // The ACLs come first, so that they protect the first record.
-            or_warn("the ACLs", self.copy_acls().await);
             or_warn("the topics", self.copy_topics(&mut survey).await);
-            shared.iter().zip(shares(&survey, shared.len())).for_each(|(shared, share)| *locked(shared) = share);
+            // The ACLs must protect the first record of a new copy.
+            let protected = self.clusters.copy_acls(&survey, &mut self.acls).await;
+            if protected.is_ok() {
+                shared.iter().zip(shares(&survey, shared.len())).for_each(|(shared, share)| *locked(shared) = share);
+            }
+            or_warn("the ACLs and the records of new partitions", protected);
             or_warn("the offsets of groups", self.copy_offsets(&survey, bytes).await);
             host::sleep((4 * host::since(began)).clamp(REST_MIN, REST_MAX)).await;
             survey = self.next_survey().await;
@@ -107,7 +128,7 @@ impl Follower<'_> {
         loop {
             // The source may be switched off right after the finish, so Ottla alone has to show that.
             let copies = self.clusters.target.topics(&self.options.selection).await.unwrap_or_default();
-            let is_open = copies.values().all(|copy| super::survey::origin(copy).is_none());
+            let is_open = copies.values().all(|copy| origin(copy).is_none());
             let own = Survey { own_ids: ids(&copies), taken: copies.into_values().collect(), ..Survey::default() };
             if is_open && self.is_finished(&own) {
                 return own;
@@ -128,16 +149,18 @@ impl Follower<'_> {
 
     /// Whether Ottla's topic of this name is the copy that this run has followed. A client may have created another one.
     fn is_own(&self, survey: &Survey, name: &str) -> bool {
-        self.followed.get(name).is_some_and(|id| survey.own_ids.get(name) == Some(id))
+        survey.own_ids.get(name).is_some_and(|id| self.followed.get(name) == Some(id) || self.unconfirmed.contains(id))
     }
 
-    async fn copy_topics(&mut self, survey: &mut Survey) -> Result<()> {
-        let (options, replication) = (self.options, self.replication);
-        let queries = if survey.new.is_empty() { Queries::default() } else { self.clusters.target.queries().await? };
+    /// Creates the copies of the new topics, and returns those that it has got.
+    async fn create_copies(&mut self, survey: &Survey) -> Result<Vec<Pair>> {
+        let (options, replication, queries) = (self.options, self.replication, self.clusters.target.queries().await?);
         let try_create = async |target: &mut Cluster, original: &Topic| -> Result<Topic> {
             let id = Some(original.id.as_str()).filter(|id| !locked(&self.renamed).contains(*id));
             queries.check(&original.name, id, &original.id)?;
-            let copy = target.create_copy(original, &options.origin_of(original), replication).await?;
+            let origin = options.origin_of(original, self.own_acls.as_deref());
+            let copy =
+                target.during(survey.copies().next(), async |it| it.create_copy(original, &origin, replication).await).await?;
             queries
                 .check_new(target, &copy, &original.id)
                 .await
@@ -149,9 +172,29 @@ impl Follower<'_> {
                 try_create(target, original).await.inspect_err(|error| warn(format!("Ottla can't create a copy yet: {error}")));
             Ok(copy.ok().map(|copy| Pair { original: original.clone(), copy }))
         };
-        survey
-            .followed
-            .extend(options.threads.map(&survey.new, || Cluster::target(&options.reach), create).await?.into_iter().flatten());
+        Ok(options.threads.map(&survey.new, || Cluster::target(&options.reach), create).await?.into_iter().flatten().collect())
+    }
+
+    /// Deletes an empty copy that this run may have created after the deletion of its original. Returns whether it has.
+    async fn undo_creation(&mut self, name: &String) -> Result<bool> {
+        let Clusters { source, target } = &mut self.clusters;
+        let Some(copy) = target.topics_among([name]).await?.remove(name) else { return Ok(false) };
+        let Some((id, _)) = origin(&copy).filter(|(id, _)| self.unconfirmed.contains(*id)) else { return Ok(false) };
+        let partitions: Vec<_> = copy.partitions().collect();
+        let is_gone = source.newest_topics(&self.options.selection).await?.get(name).is_none_or(|original| original.id != id);
+        if is_gone && target.retry(async |it| it.offsets(&partitions, LATEST).await).await?.values().all(|end| *end == 0) {
+            return target.delete_copy(&copy).await.map(|()| true);
+        }
+        Ok(false)
+    }
+
+    async fn copy_topics(&mut self, survey: &mut Survey) -> Result<()> {
+        survey.followed.iter().for_each(|pair| _ = self.unconfirmed.remove(&pair.original.id));
+        self.unconfirmed.extend(survey.new.iter().map(|original| original.id.clone()));
+        if !survey.new.is_empty() {
+            let created = self.create_copies(survey).await?;
+            survey.followed.extend(created);
+        }
         survey.followed.sort_by(|one, other| one.copy.name.cmp(&other.copy.name));
         for Pair { original, copy } in &survey.followed {
             self.followed.insert(copy.name.clone(), copy.id.clone());
@@ -162,6 +205,10 @@ impl Follower<'_> {
                 .unwrap_or_else(|error| warn(format!("a copy differs from its original: {error}")));
         }
         for (name, why) in &survey.stopped {
+            if !self.unconfirmed.is_empty() && self.undo_creation(name).await? {
+                self.followed.remove(name);
+                continue;
+            }
             self.followed.insert(name.clone(), survey.own_ids[name].clone());
             warn(format!("topic {name} has stopped: {why}; {REMEDY}"));
         }
@@ -169,17 +216,6 @@ impl Follower<'_> {
             let remedy = if survey.has_moved(topic) { "" } else { "; to adopt it, delete it in Ottla" };
             warn(format!("Ottla has a topic {} already, so the command leaves it out{remedy}", topic.name));
         }
-        Ok(())
-    }
-
-    async fn copy_acls(&mut self) -> Result<()> {
-        let acls = self.clusters.source.acls().await?.unwrap_or_default();
-        self.clusters.target.add_acls(&acls).await?;
-        let revoked: Vec<AclFilter> = self.acls.difference(&acls).cloned().map(filter_of).collect();
-        if !revoked.is_empty() && self.clusters.target.acls().await?.is_some() {
-            self.clusters.target.client.delete_acls_async(&revoked).await?;
-        }
-        self.acls = acls;
         Ok(())
     }
 
@@ -205,19 +241,5 @@ impl Follower<'_> {
             warn(format!("group {id} is in use in Ottla, so it does not get the offsets of the source"));
         }
         Ok(())
-    }
-}
-
-/// The filter that selects only this ACL.
-fn filter_of(Acl { resource_type, pattern, name, principal, host, operation, permission }: Acl) -> AclFilter {
-    AclFilter {
-        resource_type: Some(resource_type),
-        pattern: Some(pattern),
-        name: Some(name),
-        is_match: false,
-        principal: Some(principal),
-        host: Some(host),
-        operation: Some(operation),
-        permission: Some(permission),
     }
 }

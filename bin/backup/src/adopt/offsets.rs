@@ -11,10 +11,10 @@ use crate::groups::{Groups, IN_USE, Pending, explain_refusal, keep_offsets};
 use crate::mutant::Mutant;
 use crate::progress::warn;
 use ottla_client::TopicPartition;
+use ottla_core::coordinator::group::adopted::{FINISH_CLIENT_ID, MARK};
 use ottla_core::protocol::ErrorCode;
 use std::collections::BTreeSet;
 
-const MARK: &str = "ottla-adopt:";
 /// The default of `offset.metadata.max.bytes`. Metadata that leaves no room for the mark comes only with `finish`.
 const METADATA_BYTES: usize = 4_096;
 
@@ -72,7 +72,7 @@ pub(super) async fn opened(target: &mut Cluster, options: &Options, survey: &Sur
 }
 
 /// Takes the mark off after the opening, and undoes the turns of other commands just before it. Returns the groups that are in use.
-/// `target` must be no importer.
+/// `target` must have the id [`FINISH_CLIENT_ID`].
 pub(super) async fn restore_final(target: &mut Cluster, finals: &Groups, survey: &Survey) -> Result<Vec<String>> {
     let present = target.retry(async |target| target.groups(Pending::Ignore).await).await?;
     let mut gone = lacking(&present, finals, survey);
@@ -118,7 +118,9 @@ async fn remove(target: &mut Cluster, gone: &Groups, originals: &Groups, present
     for (id, group) in gone {
         let partitions: BTreeSet<TopicPartition> = group.places().map(|(at, _)| at).collect();
         let is_deleted = originals.get(id).is_none_or(|original| original.is_share != group.is_share);
-        let outcome = if is_deleted && group.offsets == present[id].offsets {
+        // After the opening, a consumer may give the group an offset of its own at any time.
+        let is_closed = target.client.id() != FINISH_CLIENT_ID;
+        let outcome = if is_deleted && is_closed && group.offsets == present[id].offsets {
             target.client.delete_group_async(id).await
         } else if group.is_share {
             let topics = partitions.iter().map(|at| at.topic.clone()).collect();

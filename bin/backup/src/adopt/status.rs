@@ -1,10 +1,11 @@
 //! `ottla adopt status` and `ottla adopt verify`. Both ask the two clusters, so they work while no `ottla adopt` runs.
 
 use super::compare::Position;
-use super::survey::{Options, Pair, REMEDY};
+use super::survey::{Options, REMEDY};
 use crate::error::{Result, some_of};
 use crate::host::{self, say};
 use crate::progress::Progress;
+use crate::topics::Pair;
 use ottla_client::TopicPartition;
 use ottla_core::protocol::ErrorCode;
 use ottla_tools::cli::Print;

@@ -6,7 +6,7 @@ use crate::mutant::Mutant;
 use crate::origin::Origin;
 use crate::parallel::Threads;
 use crate::progress::warn;
-use crate::topics::{Selection, Topic};
+use crate::topics::{Pair, Selection, Topic};
 use ottla_client::{Client, ClientFile, LATEST, Retries, TopicPartition};
 use ottla_core::protocol::ErrorCode;
 use ottla_tools::cli::{Reach, host_and_port, print_notice};
@@ -38,13 +38,6 @@ pub(super) struct Options {
 pub(super) struct Clusters {
     pub source: Cluster,
     pub target: Cluster,
-}
-
-/// A topic that is being adopted.
-#[derive(Clone, Debug)]
-pub(super) struct Pair {
-    pub original: Topic,
-    pub copy: Topic,
 }
 
 /// The selected topics of both clusters.
@@ -95,9 +88,9 @@ impl Options {
     }
 
     /// The setting `ottla.import` for a copy of this topic.
-    pub(super) fn origin_of(&self, original: &Topic) -> String {
+    pub(super) fn origin_of(&self, original: &Topic, own_acls: Option<&str>) -> String {
         let keeps_id = !Mutant::CopyGetsNewId.is_on();
-        Origin::Adoption { original: &original.id, source: &self.from.join(","), keeps_id }.to_string()
+        Origin::Adoption { original: &original.id, source: &self.from.join(","), own_acls, keeps_id }.to_string()
     }
 
     /// Takes the source's address from the copies, unless the user has named it.
@@ -237,6 +230,10 @@ impl Survey {
     pub(super) fn partitions(&self) -> Vec<(&Pair, TopicPartition)> {
         let all = self.followed.iter().flat_map(|pair| pair.copy.partitions().map(move |at| (pair, at)));
         all.filter(|(pair, at)| at.partition < pair.original.partitions).collect()
+    }
+
+    pub(super) fn copies(&self) -> impl Iterator<Item = &Topic> {
+        self.followed.iter().map(|pair| &pair.copy)
     }
 
     pub(super) fn originals(&self) -> impl Iterator<Item = &Topic> + Clone {

@@ -86,7 +86,7 @@ impl Import<'_> {
         run.skip_to(Offset(log.end))?;
         let end = cluster.import(at, run).await?;
         if log.start > 0 {
-            cluster.client.delete_records_async(&at.topic, at.partition, log.start).await?;
+            cluster.delete_before(at, log.start).await?;
         }
         cluster.abort_and_end_import(at, end).await?;
         Ok(gaps)

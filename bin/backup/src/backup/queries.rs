@@ -95,11 +95,7 @@ impl Queries {
     pub(crate) async fn check_new(&self, cluster: &mut Cluster, copy: &Topic, original: &str) -> Result<()> {
         let outcome = self.check(&copy.name, Some(&copy.id), original);
         if let Err(error) = &outcome {
-            cluster
-                .client
-                .delete_topic_async(&copy.name)
-                .await
-                .map_err(|also| format!("{error}; delete the empty copy too: {also}"))?;
+            cluster.delete_copy(copy).await.map_err(|also| format!("{error}; delete the empty copy too: {also}"))?;
         }
         outcome
     }

@@ -9,17 +9,17 @@ use super::repository::{Repository, Source};
 use crate::access::acl_of;
 use crate::cluster::Cluster;
 use crate::error::{Result, some_of};
-use crate::groups::{ActiveGroups, keep_topics};
+use crate::groups::{ActiveGroups, Group, Groups, keep_topics};
 use crate::host::{self, say};
 use crate::mutant::Mutant;
 use crate::origin::Origin;
 use crate::parallel::Threads;
 use crate::progress::{Progress, size, warn};
 use crate::target::{Replication, portable};
-use crate::topics::{Selection, Topic};
+use crate::topics::{Pair, Selection, Topic};
 use ottla_client::Resource;
 use ottla_tools::cli::{Reach, key_and_value};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 const WAYS_AROUND_DAMAGE: &str = "take another backup with --backup, or restore all other records with --skip-damage";
@@ -72,25 +72,26 @@ impl Restore {
         if !self.skip_damage {
             repository.require_objects(&manifest).await.map_err(|error| format!("{error}; {WAYS_AROUND_DAMAGE}"))?;
         }
-        let mut topics: Vec<Topic> = manifest.topics.iter().map(|saved| self.copy_of(&saved.topic)).collect::<Result<_>>()?;
+        let topics: Vec<Topic> = manifest.topics.iter().map(|saved| self.copy_of(&saved.topic)).collect::<Result<_>>()?;
         cluster.require_level(&topics, async || Ok(manifest.settings.clone()), !manifest.acls.is_empty()).await?;
         topics.iter().for_each(|topic| warn_of_retention(topic, manifest.time_ms));
-        self.prepare(cluster, &id, &manifest, &topics).await?;
+        let mut pairs = self.prepare(cluster, &id, &manifest, &topics).await?;
+        let first = pairs.first().map(|pair| pair.copy.clone());
         say!("Restoring {} from backup {id}.", size(manifest.bytes()));
         let (gaps, closed) = self
-            .import(&repository, &manifest, &topics)
+            .import(&repository, &manifest, &pairs)
             .await
             .map_err(|error| format!("{error}. The topics refuse producers until a restore finishes"))?;
-        topics.retain(|topic| !closed.contains(&topic.name));
+        pairs.retain(|pair| !closed.contains(&pair.copy.name));
         keep_topics(&mut manifest.groups, |topic| !closed.contains(topic));
         // Earlier, the topic of an unfinished restore could not be deleted.
-        cluster.add_letters(&manifest.settings, !manifest.acls.is_empty()).await?;
-        self.active.check("in this cluster", &cluster.set_offsets(&manifest.groups).await?)?;
-        cluster.add_users(&manifest.users).await?;
+        cluster.during(first.as_ref(), async |it| it.add_letters(&manifest.settings, !manifest.acls.is_empty()).await).await?;
+        self.set_offsets(cluster, &manifest.groups, &pairs).await?;
+        cluster.during(first.as_ref(), async |it| it.add_users(&manifest.users).await).await?;
         // Earlier, a quota would slow the import down.
-        cluster.add_quotas(&manifest.quotas).await?;
-        cluster.open(&topics.iter().map(|topic| topic.name.as_str()).collect::<Vec<_>>()).await?;
-        say!("Restored {} topics, {} groups and {} users.", topics.len(), manifest.groups.len(), manifest.users.len());
+        cluster.during(first.as_ref(), async |it| it.add_quotas(&manifest.quotas).await).await?;
+        cluster.open(&pairs).await?;
+        say!("Restored {} topics, {} groups and {} users.", pairs.len(), manifest.groups.len(), manifest.users.len());
         super::print_gaps(&gaps);
         if !closed.is_empty() {
             let remedy = format!("to finish them, run the command again with --backup {id} and --topic");
@@ -163,8 +164,8 @@ impl Restore {
         Ok(topic)
     }
 
-    /// Creates the topics, after the ACLs that protect them and the settings that they inherit.
-    async fn prepare(&self, cluster: &mut Cluster, id: &str, manifest: &Manifest, topics: &[Topic]) -> Result<()> {
+    /// Creates the topics, the ACLs that protect their records, and the settings that they inherit.
+    async fn prepare(&self, cluster: &mut Cluster, id: &str, manifest: &Manifest, topics: &[Topic]) -> Result<Vec<Pair>> {
         let (present, keeps_id) = (cluster.topics(&Selection::default()).await?, self.new_name.is_none());
         let origin = |topic: &Topic| Origin::Backup { backup: id, original: &topic.id, keeps_id }.to_string();
         let taken = topics.iter().filter_map(|topic| present.get(&topic.name).filter(|own| own.import() != Some(&origin(topic))));
@@ -175,25 +176,43 @@ impl Restore {
             return Err(format!("a restore never overwrites a topic, and the cluster has {taken}; {ways}").into());
         }
         let queries = cluster.queries().await?;
-        cluster
-            .add_acls(&manifest.acls.iter().map(acl_of).collect::<Option<_>>().ok_or("the backup has an ACL of an unknown kind")?)
-            .await?;
-        cluster.add_settings(&manifest.settings).await?;
-        let prepare = async |cluster: &mut Cluster, topic: &&Topic| {
+        let acls = manifest.acls.iter().map(acl_of).collect::<Option<_>>().ok_or("the backup has an ACL of an unknown kind")?;
+        let create = async |cluster: &mut Cluster, topic: &&Topic| {
             if let Some(copy) = present.get(&topic.name) {
-                queries.check(&copy.name, Some(&copy.id), &topic.id)?;
-                return cluster.align(topic, copy).await;
+                return queries.check(&copy.name, Some(&copy.id), &topic.id).map(|()| copy.clone());
             }
             let copy = cluster.create_copy(topic, &origin(topic), self.replication).await?;
-            queries.check_new(cluster, &copy, &topic.id).await?;
-            cluster.align(topic, &copy).await
+            queries.check_new(cluster, &copy, &topic.id).await.map(|()| copy)
         };
         // A refusal for a query should leave no other topic unfinished.
         let (read, others): (Vec<&Topic>, Vec<&Topic>) = topics.iter().partition(|topic| queries.reads(&topic.name));
+        let (mut copies, target) = (BTreeMap::new(), || Cluster::target(&self.reach));
         for topics in [read, others] {
-            self.threads.map(&topics, || Cluster::target(&self.reach), &prepare).await?;
+            copies.extend(self.threads.map(&topics, target, &create).await?.into_iter().map(|copy| (copy.name.clone(), copy)));
         }
-        Ok(())
+        cluster.during(copies.values().next(), async |it| it.add_acls(&acls).await).await?;
+        cluster.during(copies.values().next(), async |it| it.add_settings(&manifest.settings).await).await?;
+        let inheriting = cluster.topics_among(copies.keys()).await?;
+        let align = async |cluster: &mut Cluster, original: &Topic| {
+            let created = &copies[&original.name];
+            let copy = inheriting.get(&original.name).filter(|now| now.id == created.id).unwrap_or(created);
+            cluster.align(original, copy).await.map(|()| Pair { original: original.clone(), copy: copy.clone() })
+        };
+        self.threads.map(topics, target, align).await
+    }
+
+    /// Goes topic by topic, so that no offset reaches a topic that has replaced its copy.
+    async fn set_offsets(&self, cluster: &mut Cluster, groups: &Groups, pairs: &[Pair]) -> Result<()> {
+        let mut in_use = BTreeSet::new();
+        for Pair { copy, .. } in pairs {
+            let part = |(id, group): (&String, &Group)| {
+                let offsets = [(copy.name.clone(), group.offsets.get(&copy.name)?.clone())].into();
+                Some((id.clone(), Group { offsets, ..*group }))
+            };
+            let parts: Groups = groups.iter().filter_map(part).collect();
+            in_use.extend(cluster.during(Some(copy), async |it| it.set_offsets(&parts).await).await?);
+        }
+        self.active.check("in this cluster", &Vec::from_iter(in_use))
     }
 
     /// Returns a sentence for each gap, and the topics with a partition that has failed.
@@ -201,11 +220,11 @@ impl Restore {
         &self,
         repository: &Repository,
         manifest: &Manifest,
-        topics: &[Topic],
+        pairs: &[Pair],
     ) -> Result<(Vec<String>, BTreeSet<String>)> {
         let (mut imports, progress) = (Vec::new(), Progress::new("restored"));
         progress.expect(manifest.bytes());
-        for (saved, topic) in manifest.topics.iter().zip(topics) {
+        for (saved, Pair { original: topic, .. }) in manifest.topics.iter().zip(pairs) {
             imports.extend(topic.partitions().zip(&saved.logs).map(|(at, log)| Import {
                 repository,
                 folder: folder(&saved.topic, at.partition),
@@ -234,7 +253,8 @@ impl Restore {
             Ok(outcome)
         };
         let (mut gaps, mut closed) = (manifest.gaps(), BTreeSet::new());
-        for (it, outcome) in imports.iter().zip(self.threads.map(&imports, || Cluster::target(&self.reach), import).await?) {
+        let target = || Cluster::with_copies(&self.reach, pairs.iter().map(|pair| &pair.copy));
+        for (it, outcome) in imports.iter().zip(self.threads.map(&imports, target, import).await?) {
             match outcome {
                 Ok(found) => gaps.extend(found),
                 Err(error) => {

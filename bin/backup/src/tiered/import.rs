@@ -117,7 +117,7 @@ impl Import<'_> {
             run.skip_to(Offset(done.end))?;
             let end = cluster.import(at, run).await?;
             if start > 0 {
-                cluster.client.delete_records_async(&at.topic, at.partition, start).await?;
+                cluster.delete_before(at, start).await?;
             }
             cluster.abort_and_end_import(at, end).await?;
         }

@@ -13,7 +13,7 @@ use crate::origin::Origin;
 use crate::parallel::Threads;
 use crate::progress::{Progress, size, warn};
 use crate::target::{Replication, portable};
-use crate::topics::{Selection, Settings, Topic};
+use crate::topics::{Pair, Selection, Settings, Topic};
 use ottla_client::TopicPartition;
 use ottla_tools::cli::output::{Report, Section};
 use ottla_tools::cli::{Print, Reach, key_and_value};
@@ -79,7 +79,8 @@ impl Recover {
         let read = self.threads.map(&chosen, || (), async |(), folder| Segments::read(&store, folder).await).await?;
         let logs: BTreeMap<i32, Segments> = chosen.iter().map(|folder| folder.partition).zip(read).collect();
         self.check_listing(name, &logs).await?;
-        let is_open = self.prepare(cluster, &topic, &chosen, present).await?;
+        let copy = self.prepare(cluster, &topic, &chosen, present).await?;
+        let is_open = copy.import().is_none();
         let (empty, progress) = (Segments::default(), Progress::new("recovered"));
         let bytes = logs.values().map(Segments::bytes).fold(0, u64::saturating_add);
         progress.expect(bytes);
@@ -92,7 +93,7 @@ impl Recover {
         let closed = if is_open { "" } else { ". The topic refuses producers until a recovery finishes" };
         let done = self
             .threads
-            .map(&imports, || Cluster::target(&self.reach), async |cluster, it| it.run(cluster, &progress).await)
+            .map(&imports, || Cluster::with_copies(&self.reach, [&copy]), async |cluster, it| it.run(cluster, &progress).await)
             .await;
         let done = done.map_err(|error| format!("{error}{closed}"))?;
         let gaps: usize = imports.iter().zip(&done).map(|(import, done)| print_gaps(&import.at, &done.gaps)).sum();
@@ -100,7 +101,7 @@ impl Recover {
             return Err(format!("the records have gaps; {WAYS_AROUND_GAPS}{closed}").into());
         }
         if !is_open {
-            cluster.open(&[name]).await?;
+            cluster.open(&[Pair { original: topic, copy }]).await?;
         }
         self.report(&imports, &done)?;
         if gaps == 0 { Ok(()) } else { Err(format!("the topic is open, but has {gaps} gap(s)").into()) }
@@ -188,8 +189,8 @@ impl Recover {
         if count == 0 { Ok(()) } else { Err(format!("the objects have gaps; {WAYS_AROUND_GAPS}").into()) }
     }
 
-    /// Creates the topic, unless an earlier run has. Returns whether that run has opened it.
-    async fn prepare(&self, cluster: &mut Cluster, topic: &Topic, chosen: &[Folder], present: Option<Topic>) -> Result<bool> {
+    /// Creates the topic, unless an earlier run has. That run may have opened it too.
+    async fn prepare(&self, cluster: &mut Cluster, topic: &Topic, chosen: &[Folder], present: Option<Topic>) -> Result<Topic> {
         let generations = Vec::from_iter(BTreeSet::from_iter(chosen.iter().map(|folder| folder.generation.to_string())));
         let (birth, generations) = (&chosen[0].cluster, &generations.join(","));
         let origin = Origin::Tiered { cluster: birth, topic: &self.topic, generations, id: &topic.id }.to_string();
@@ -211,7 +212,7 @@ impl Recover {
                     "an earlier run has recovered topic {}, so this one only compares it, and changes nothing",
                     own.name
                 ));
-                return Ok(true);
+                return Ok(own);
             }
             Some(own) => {
                 let state = own.import().map_or(String::new(), |from| format!(" (unfinished: {from})"));
@@ -221,7 +222,7 @@ impl Recover {
                 );
             }
         };
-        cluster.align(topic, &copy).await.map(|()| false)
+        cluster.align(topic, &copy).await.map(|()| copy)
     }
 
     fn report(&self, imports: &[Import<'_>], done: &[Imported]) -> Result<()> {
