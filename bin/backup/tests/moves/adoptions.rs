@@ -2,20 +2,24 @@
 
 use crate::agenda::{MS, SECOND};
 use crate::image::{Image, read_offsets, read_topics};
-use crate::ledger::{CLICKS, Fact, MORTAL, ORDERS, READER, TOPICS};
+use crate::ledger::{CLICKS, EDITION, Fact, MORTAL, ORDERS, PAY, READER, TOPICS};
 use crate::owner::{Owner, create_topic};
 use crate::process::{self, Fate, Ran};
 use crate::promise::{Promise, chosen};
 use crate::query;
+use crate::rights;
 use crate::round::Round;
 use crate::simulation::{Simulation, Spawned, Verdict};
-use crate::sites::{SOURCE, TARGET};
+use crate::sites::{Hold, SOURCE, TARGET};
+use ottla_client::Resource;
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
 /// After the faults, `finish` must succeed within so many attempts.
 const ATTEMPTS: usize = 8;
+/// The user gives an open copy this edition, which the source never has.
+const OWN_EDITION: i64 = 999_999;
 
 /// `ottla adopt` without a command. A drop kills it.
 struct Follower {
@@ -89,7 +93,6 @@ impl User<'_> {
                 }
             }
             3 => self.delete_copy(name).await,
-
             _ => {}
         }
         if it.chance(if self.followers.is_empty() { 9 } else { 1 }, 10) {
@@ -97,7 +100,8 @@ impl User<'_> {
             let step = || it.chance(1, 4).then(|| it.below(400));
             let fate =
                 Fate { killed_at_step: step(), stalls_at_step: step(), stall_us: it.below(10 * SECOND), ..Fate::default() };
-            self.follow(Fate { latency_us: round.latency_us, ..fate });
+            let hold = it.chance(1, 4).then(|| Hold { changes: it.below(14), us: it.below(20 * SECOND) });
+            self.follow(Fate { hold, latency_us: round.latency_us, ..fate });
             it.sleep(round.span_us + it.below(2 * round.span_us)).await;
         }
         if it.chance(1, 4) { self.watch_offsets().await } else { Ok(()) }
@@ -117,7 +121,7 @@ impl User<'_> {
         let Some(follower) = self
             .followers
             .iter()
-            .find(|it| it.fate.stalls_at_step.is_none() && it.fate.latency_us > MS)
+            .find(|it| it.fate.stalls_at_step.is_none() && it.fate.hold.is_none() && it.fate.latency_us > MS)
             .filter(|_| !self.taken.contains(CLICKS))
         else {
             return Ok(());
@@ -191,6 +195,17 @@ impl User<'_> {
         let is_steady = |name| it.ledger.borrow().possible(Fact::Edition(name), &(ran.time_us.start..u64::MAX)).len() == 1;
         // A follower goes on for a topic that is newer than the end.
         let must_end = MORTAL.into_iter().all(is_steady);
+        it.sleep(20 * MS).await;
+        let client = &mut it.client(TARGET);
+        let right = rights::read(client).await;
+        if !it.ledger.borrow().possible(Fact::Right, &(opened_us..u64::MAX)).contains(&right) {
+            return Err(ran.blame(format_args!("the ACL is {right:?}, unlike that of the source")));
+        }
+        // The cluster now belongs to its users, and no late command may undo their changes.
+        let (pay, edition) = (Resource::topic(PAY), read_topics(client).await?.get(PAY).map_or(0, |copy| copy.edition));
+        client.alter_configs_async(&pay, &[(EDITION, Some(&OWN_EDITION.to_string()))]).await.map_err(|why| ran.blame(why))?;
+        rights::revoke(client).await.unwrap();
+        it.sleep(20 * MS).await;
         let deadline_us = it.now_us() + if must_end { 120 } else { 5 } * SECOND;
         while !self.followers.is_empty() && it.now_us() < deadline_us {
             it.sleep(100 * MS).await;
@@ -204,7 +219,11 @@ impl User<'_> {
         // A client's own topic is no copy, if the source has none of its name.
         let is_absent = |name| it.ledger.borrow().possible(Fact::Edition(name), &(opened_us..ran.time_us.end)).contains(&None);
         topics.retain(|name| !(self.taken.contains(*name) && is_absent(*name)));
-        let image = Image::read(it, TARGET, |name| topics.contains(name)).await?;
+        let mut image = Image::read(it, TARGET, |name| topics.contains(name)).await?;
+        let later = std::mem::replace(&mut image.topics.get_mut(PAY).unwrap().edition, edition);
+        if later != OWN_EDITION || (must_end && rights::read(client).await.is_some()) {
+            return Err(ran.blame("a late command has changed a setting or an ACL"));
+        }
         let time_us = opened_us..u64::MAX;
         Promise { ledger: &it.ledger.borrow(), image: &image, topics, suffix: "", time_us }
             .check()
@@ -229,6 +248,10 @@ impl User<'_> {
             let ran = process::run(it, &self.line("finish --quiet-ms 100"), Fate::default()).await;
             if ran.is_ok() {
                 return self.check_finish(&ran).await;
+            } else if ran.said.contains("the topics are open, but") && self.followers.iter().any(|it| it.fate.hold.is_some()) {
+                // A held change has arrived right before the opening, and `finish` says so.
+                it.count("spoilt openings");
+                return Ok(());
             } else if attempt == ATTEMPTS {
                 return Err(ran.blame("the faults have ended"));
             }
@@ -239,7 +262,11 @@ impl User<'_> {
             for name in copies.keys().filter(is_named) {
                 self.delete_copy(name).await;
             }
-            self.followers.clear();
+            if ran.said.contains("--keep-own-acls") {
+                rights::revoke(&mut it.client(TARGET)).await.unwrap();
+            }
+            // At first, the user overlooks a command that hangs.
+            self.followers.retain(|follower| attempt < 3 && follower.fate.hold.is_some());
             self.follow(Fate::default());
             it.sleep(SECOND).await;
         }

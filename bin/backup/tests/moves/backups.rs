@@ -8,6 +8,7 @@ use crate::owner::Owner;
 use crate::process::{self, Fate, Ran};
 use crate::promise::{Promise, chosen};
 use crate::query;
+use crate::rights;
 use crate::round::Round;
 use crate::simulation::{Simulation, Verdict};
 use crate::sites::{SCRATCH, SOURCE, TARGET, site_at};
@@ -184,7 +185,7 @@ impl User<'_> {
         let throughout = Vec::from_iter(before.iter().filter(|id| after.contains(id)).cloned());
         for ran in commands.iter().filter(|ran| ran.is_ok()) {
             let verdict = match ran.line.split(' ').nth(1).unwrap() {
-                "create" => self.check_create(ran, &throughout, &after),
+                "create" => self.check_create(ran, &throughout, &[before, &after].concat()),
                 "restore" => {
                     let rivals = commands
                         .iter()
@@ -223,10 +224,11 @@ impl User<'_> {
         })
     }
 
-    fn check_create(&self, ran: &Ran, throughout: &[String], after: &[String]) -> Verdict {
+    /// `listed` has the backups from before and after the command: its `--keep` may delete the one that has taken the place over.
+    fn check_create(&self, ran: &Ran, throughout: &[String], listed: &[String]) -> Verdict {
         let id = ran.deeds.published.as_ref().ok_or("it has written no manifest")?;
         let hidden =
-            after.iter().rfind(|other| *other < id).filter(|it| throughout.contains(it) && self.backups[*it].is_original);
+            listed.iter().filter(|other| *other < id).max().filter(|it| throughout.contains(it) && self.backups[*it].is_original);
         match hidden {
             Some(hidden) if !self.backups[id].is_original && !ran.line.contains("--take-over") => {
                 Err(format!("it hides backup {hidden} of another cluster"))
@@ -262,6 +264,9 @@ impl User<'_> {
         let promise =
             || Promise { ledger: &it.ledger.borrow(), image: &image, topics, suffix, time_us: made_by.time_us.clone() }.check();
         promise().map_err(|why| format!("with backup {id}, {why}"))?;
+        if ran.option("--topic").is_none() {
+            rights::check_restored(it, site, &made_by.time_us).await?;
+        }
         it.count("checked restores");
         if is_whole && self.proven.insert(id.to_owned()) && self.has_query && is_alone {
             let is_tidied = self.tidied.contains(&it.site(site).life);

@@ -35,6 +35,8 @@ pub enum Fact {
     Offset(&'static str, &'static str),
     /// The first offset of partition 0.
     Start(&'static str),
+    /// 1 while the ACL of `rights` exists.
+    Right,
 }
 
 #[derive(Debug)]

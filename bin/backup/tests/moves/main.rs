@@ -7,7 +7,7 @@
 //! | `agenda`, `sites`, `bucket`, `simulation` | the time, the clusters, the place, and the loop that runs them |
 //! | `process`, `round` | one command line; several of them, with faults |
 //! | `backups`, `adoptions`, `recoveries` | the user, who draws the commands |
-//! | `clients`, `owner`, `query`, `machines` | the work in the source meanwhile |
+//! | `clients`, `owner`, `query`, `rights`, `machines` | the work in the source meanwhile |
 //! | `ledger`, `image`, `promise` | all that the source has taken; all that a copy has; their comparison |
 //!
 //! `SIM_MOVE_SEEDS` sets the number of seeds, and `SIM_BASE` the first one. A run of one seed prints its commands and their lines.
@@ -31,6 +31,7 @@ mod process;
 mod promise;
 mod query;
 mod recoveries;
+mod rights;
 mod round;
 mod seeds;
 mod simulation;

@@ -4,6 +4,7 @@ use crate::agenda::MS;
 use crate::clients::{self, Writer};
 use crate::ledger::{BILLING, CLICKS, EDITION, Fact, KEYS, MORTAL, ORDERS, PAY, WORKERS};
 use crate::query::{self, Query};
+use crate::rights;
 use crate::simulation::{Simulation, Spawned};
 use crate::sites::{SOURCE, TARGET};
 use ottla_base::protocol::ErrorCode;
@@ -58,6 +59,10 @@ impl Owner {
             it.ledger.borrow_mut().ids.insert(topic.name.to_string(), topic.id.0);
         }
         owner.start_workers().await;
+        rights::create_user(&mut owner.client).await;
+        if it.chance(1, 2) {
+            toggle_right(it, &mut owner.client).await;
+        }
         if it.chance(1, 4) {
             query::create_topics(&mut owner.client, replicas).await;
             owner.query = Some(Query::start(it, SOURCE, true));
@@ -94,7 +99,7 @@ impl Owner {
     pub async fn change(&mut self, it: &Simulation) {
         let (mortal, client) = (it.pick(&MORTAL), &mut self.client);
         let (latest, end) = (|fact| it.ledger.borrow().latest(fact), |topic| it.ledger.borrow().end(topic).unsigned_abs());
-        let event = match it.below(10) {
+        let event = match it.below(11) {
             0..=3 if latest(Fact::Edition(mortal)).is_none() => {
                 let replicas = it.pick(&[1, it.site(SOURCE).brokers.try_into().unwrap()]);
                 self.create(it, mortal, (1, replicas), &[]).await;
@@ -137,6 +142,7 @@ impl Owner {
                 it.commit(client, BILLING, topic, it.below(end(topic) + 1).cast_signed()).await;
                 "moved groups"
             }
+            8 => toggle_right(it, client).await,
             _ => {
                 let facts = [ORDERS, PAY].map(|topic| (Fact::Offset(BILLING, topic), None));
                 it.change(&facts, async || despite(ErrorCode::GroupIdNotFound, client.delete_group_async(BILLING).await)).await;
@@ -145,6 +151,15 @@ impl Owner {
         };
         it.count(event);
     }
+}
+
+async fn toggle_right(it: &Simulation, client: &mut Client) -> &'static str {
+    if it.ledger.borrow().latest(Fact::Right).is_some() {
+        it.change(&[(Fact::Right, None)], async || rights::revoke(client).await).await;
+        return "revoked rights";
+    }
+    it.change(&[(Fact::Right, Some(1))], async || rights::grant(client).await).await;
+    "granted rights"
 }
 
 fn next_edition(it: &Simulation) -> i64 {

@@ -3,7 +3,7 @@
 use crate::agenda::micros;
 use crate::bucket::Bucket;
 use crate::simulation::Simulation;
-use crate::sites::{Deeds, Route, site_at};
+use crate::sites::{Deeds, Hold, Route, site_at};
 use clap::Parser;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
@@ -38,6 +38,7 @@ pub struct Fate {
     pub killed_at_step: Option<u64>,
     pub stalls_at_step: Option<u64>,
     pub stall_us: u64,
+    pub hold: Option<Hold>,
 }
 
 /// A command that has ended.
@@ -93,7 +94,8 @@ pub async fn run(simulation: &Rc<Simulation>, line: &str, mut fate: Fate) -> Ran
         running.insert(*last);
         *last
     };
-    let process = Rc::new(Process { simulation: simulation.clone(), id, fate, deeds: Arc::default(), said: RefCell::default() });
+    let deeds = Arc::new(Mutex::new(Deeds { hold: fate.hold, ..Deeds::default() }));
+    let process = Rc::new(Process { simulation: simulation.clone(), id, fate, deeds, said: RefCell::default() });
     simulation.note(format_args!("[{id}] $ ottla {line}"));
     let mut machine = match Ottla::try_parse_from(["ottla"].into_iter().chain(line.split_whitespace())).unwrap() {
         Ottla::Backup(command) => command.machine(process.clone()),

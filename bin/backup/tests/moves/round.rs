@@ -4,7 +4,7 @@ use crate::agenda::{MS, SECOND};
 use crate::owner::Owner;
 use crate::process::{self, Fate, Ran};
 use crate::simulation::Simulation;
-use crate::sites::{SOURCE, TARGET};
+use crate::sites::{Hold, SOURCE, TARGET};
 use futures_util::future::{join_all, join3};
 use std::rc::Rc;
 
@@ -34,7 +34,16 @@ impl Round<'_> {
         let step = |one_in| it.chance(1, one_in).then(|| 1 + it.below(steps));
         let stall_us = if it.chance(1, 5) { LONG_STALL_US } else { it.below(5 * self.span_us) };
         let (machine, is_impatient) = (u64::from(it.chance(1, 6)), it.chance(1, 3));
-        Fate { latency_us: self.latency_us, machine, is_impatient, killed_at_step: step(4), stalls_at_step: step(2), stall_us }
+        let hold = it.chance(1, 8).then(|| Hold { changes: it.below(12), us: it.below(5 * self.span_us) });
+        Fate {
+            hold,
+            latency_us: self.latency_us,
+            machine,
+            is_impatient,
+            killed_at_step: step(4),
+            stalls_at_step: step(2),
+            stall_us,
+        }
     }
 
     /// Returns the commands in the order of their lines. Without an owner, the source gets no changes.

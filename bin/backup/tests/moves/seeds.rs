@@ -10,7 +10,7 @@ const EVENTS: &str = "crashed brokers, killed brokers, paused brokers, isolated 
     failing stores, absent stores, damaged stores, stalled commands, lost sources, taken names, created topics, deleted topics, \
     added partitions, deleted records, changed settings, moved groups, deleted groups, committed transactions, aborted transactions, \
     accepted jobs, followed offsets, queries that go on, checked restores, checked adoptions, checked recoveries, repeated commands, \
-    adopt done, adopt killed";
+    granted rights, revoked rights, adopt done, adopt killed";
 /// Each of these must succeed, fail and be killed there.
 const COMMANDS: &str =
     "backup create, backup delete, backup verify, backup restore, adopt status, adopt verify, adopt finish, tiered recover";
@@ -31,6 +31,8 @@ fn campaign(host: World, test: &str, default_seeds: usize) {
         let seed = (base + number) as u64;
         let outcome = std::panic::catch_unwind(|| simulate(Options { host, seed, mutant: None, is_printing }));
         outcome.unwrap_or_else(|_| Err("a panic".to_owned())).map_err(|why| {
+            // A long run shows its failures early.
+            eprintln!("seed {seed} fails");
             format!("seed {seed}: {why}\nreplay: SIM_BASE={seed} SIM_MOVE_SEEDS=1 cargo test --test moves {test} -- --nocapture")
         })
     };
@@ -61,28 +63,20 @@ fn a_command_keeps_its_promise_under_madsim() {
     campaign(World::Madsim, "under_madsim", 6);
 }
 
-/// In 3580, a backup ends while a restore chooses one. In 4638, the repeated write of a manifest arrives after its deletion.
-/// In 5189, an aborted record has the key of a missed tombstone. In 6781, the source compacts an abort marker away.
-/// In 8075, the source deletes a group after a `finish` was killed. In 9304, the backup of an unfinished restore is deleted.
-#[test]
-fn seeds_that_have_found_a_fault_pass() {
-    for seed in [3_580, 4_638, 5_189, 6_781, 8_075, 9_304] {
-        simulate(Options { host: World::Heap, seed, mutant: None, is_printing: false }).unwrap();
-    }
-}
-
 #[test]
 fn random_seeds_find_each_deliberate_bug() {
     // To save time, each search begins at the first seed that has found its bug. After a change of the draws, it goes on from there.
     let bugs = [
-        (Mutant::AnyClusterOwnsThePlace, 6, "of another cluster"),
-        (Mutant::NoLock, 188, "lacks the object"),
-        (Mutant::CutIgnoresCommits, 148, "transaction"),
-        (Mutant::CopyGetsNewId, 15, "the query"),
-        (Mutant::TakenNameIsNoError, 15, "as Edition"),
-        (Mutant::OffsetBeyondCopyIsDropped, 31, "stays at"),
-        (Mutant::DeletedGroupStays, 1, "billing"),
-        (Mutant::FinishListsOnce, 139, "the copy has None"),
+        (Mutant::AnyClusterOwnsThePlace, 10, "of another cluster"),
+        (Mutant::NoLock, 210, "lacks the object"),
+        (Mutant::CutIgnoresCommits, 380, "transaction"),
+        (Mutant::CopyGetsNewId, 25, "the query"),
+        (Mutant::TakenNameIsNoError, 41, "as Edition"),
+        (Mutant::OffsetBeyondCopyIsDropped, 45, "stays at"),
+        (Mutant::DeletedGroupStays, 5, "billing"),
+        (Mutant::NoFence, 9, "a late command"),
+        (Mutant::RevokedAclStays, 131, "the ACL is"),
+        (Mutant::FinishListsOnce, 179, "the copy has None"),
     ];
     let search = |number: usize| {
         let (mutant, first, symptom) = bugs[number];

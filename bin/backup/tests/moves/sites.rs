@@ -9,6 +9,7 @@ use ottla_base::protocol::ApiKey;
 use ottla_base::random::Random;
 use ottla_client::Failure;
 use ottla_client::carrier::{Carrier, Wait};
+use ottla_core::config::IMPORT_SETTING;
 use ottla_sim::story::{Ticket, World};
 use ottla_sim::{Shape, store::SimStore};
 use std::collections::BTreeMap;
@@ -103,6 +104,7 @@ impl Sites {
             ("remote.log.manager.task.interval.ms", "300"),
         ];
         shape.settings = settings.map(|(name, value)| (name.into(), value.into())).into();
+        (shape.security.has_authorizer, shape.security.super_users) = (true, vec!["User:ANONYMOUS".into()]);
         let seed = self.random.bits();
         let mut world = World::hosted_by(self.host, seed, shape);
         *world.store() = SimStore::new(seed);
@@ -178,7 +180,27 @@ pub struct Deeds {
     pub published: Option<String>,
     pub has_created_topics: bool,
     pub has_read_damage: bool,
+    /// One of its next changes will wait.
+    pub hold: Option<Hold>,
 }
+
+/// One thread of a command stalls right before it sends a change of topics, settings or ACLs.
+#[derive(Clone, Copy, Debug)]
+pub struct Hold {
+    /// So many changes pass first.
+    pub changes: u64,
+    pub us: u64,
+}
+
+const CHANGES: [ApiKey; 7] = [
+    ApiKey::CreateTopics,
+    ApiKey::DeleteTopics,
+    ApiKey::CreatePartitions,
+    ApiKey::IncrementalAlterConfigs,
+    ApiKey::DeleteRecords,
+    ApiKey::CreateAcls,
+    ApiKey::DeleteAcls,
+];
 
 #[derive(Clone, Debug)]
 pub struct Route {
@@ -202,8 +224,19 @@ impl Carrier for Route {
         let (frame, now_us, mut deeds) = (frame.concat(), self.agenda.now_us(), self.deeds.lock().unwrap());
         deeds.steps += 1;
         let is = |key: ApiKey| frame[..2] == (key as i16).to_be_bytes();
+        if CHANGES.into_iter().any(is) {
+            if let Some(hold) = deeds.hold.take_if(|hold| hold.changes == 0) {
+                let (route, address) = (self.clone(), address.to_owned());
+                return Box::pin(async move {
+                    route.agenda.sleep(hold.us).await;
+                    route.carry(&address, vec![frame.into()], patience).await
+                });
+            }
+            deeds.hold.iter_mut().for_each(|hold| hold.changes -= 1);
+        }
         deeds.has_created_topics |= is(ApiKey::CreateTopics);
-        if is(ApiKey::IncrementalAlterConfigs) && String::from_utf8_lossy(&frame).contains(ottla_core::config::IMPORT_SETTING) {
+        // The operation follows the name of its setting, and 1 deletes.
+        if is(ApiKey::IncrementalAlterConfigs) && String::from_utf8_lossy(&frame).contains(&format!("{IMPORT_SETTING}\x01")) {
             deeds.opened_us.get_or_insert(now_us);
         }
         let broker = address.split(['-', ':']).nth(1).unwrap().parse().unwrap();
