@@ -5,7 +5,7 @@
 //! | Produce | by the topic's id, in version 13 |
 //! | the deletion of `ottla.import`, which opens topics | by each topic's id as the value |
 //! | any other change | by the client id of [`client_id_during`] |
-//! | a change of offsets with the plain [`IMPORT_CLIENT_ID`] | by the names of its topics |
+//! | a change of offsets | also by the names of its topics |
 //!
 //! Earlier releases take all these requests without the check.
 
@@ -19,10 +19,16 @@ use crate::protocol::ErrorCode;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
-/// A client id whose changes the brokers take only while the topic with this id is being imported.
+/// So many topic ids fit into a client id.
+const IDS_MAX: usize = 1_400;
+
+/// A client id whose changes the brokers take only while all topics with these ids are being imported. Of very many, it names an
+/// even sample, and then `#` and their number.
 #[must_use]
-pub fn client_id_during(topic_id: &str) -> String {
-    format!("{IMPORT_CLIENT_ID}:{topic_id}")
+pub fn client_id_during(topic_ids: &[&str]) -> String {
+    let number = if topic_ids.len() > IDS_MAX { format!(":#{}", topic_ids.len()) } else { String::new() };
+    let named = topic_ids.iter().step_by(topic_ids.len().div_ceil(IDS_MAX).max(1));
+    named.fold(IMPORT_CLIENT_ID.to_owned(), |text, id| text + ":" + id) + &number
 }
 
 fn is_importing(topic: &TopicState) -> bool {
@@ -39,9 +45,16 @@ fn topic_with<'a>(cluster: &'a ClusterState, id: &[u8]) -> Result<&'a TopicState
 /// Fails if the client id names an import that is over.
 pub(crate) fn check_client(view: &View<'_>, client_id: Option<&[u8]>) -> Result<(), ErrorCode> {
     let named = client_id.and_then(|id| id.strip_prefix(IMPORT_CLIENT_ID.as_bytes())?.strip_prefix(b":"));
-    let Some(id) = named else { return Ok(()) };
+    let Some(ids) = named else { return Ok(()) };
     view.require_super_user().map_err(|refusal| refusal.code)?;
-    if is_importing(topic_with(view.cluster, id)?) { Ok(()) } else { Err(ErrorCode::PolicyViolation) }
+    let importing = core::cell::LazyCell::new(|| view.cluster.topics().filter(|topic| is_importing(topic)).count());
+    ids.split(|byte| *byte == b':').try_for_each(|word| match word.strip_prefix(b"#") {
+        None => is_importing(topic_with(view.cluster, word)?).then_some(()).ok_or(ErrorCode::PolicyViolation),
+        Some(digits) => {
+            let number: usize = String::from_utf8_lossy(digits).parse().map_err(|_| ErrorCode::InvalidRequest)?;
+            (number <= *importing).then_some(()).ok_or(ErrorCode::UnknownTopicId)
+        }
+    })
 }
 
 /// The same. Also fails if the request would open another topic than the one that its importer has filled.
@@ -61,7 +74,8 @@ pub(crate) fn check_admin(view: &View<'_>, client_id: Option<&[u8]>, job: &Contr
 
 /// The same. Also fails if an importer would change offsets in a topic that is open, whose consumers may have committed newer ones.
 pub(crate) fn check_offsets(view: &View<'_>, client_id: Option<&[u8]>, job: &CoordinatorJob) -> Result<(), ErrorCode> {
-    if client_id == Some(IMPORT_CLIENT_ID.as_bytes()) && changes_open_topic(view, job) {
+    let name = client_id.and_then(|id| id.split(|byte| *byte == b':').next());
+    if name == Some(IMPORT_CLIENT_ID.as_bytes()) && changes_open_topic(view, job) {
         return Err(ErrorCode::PolicyViolation);
     }
     check_client(view, client_id)
