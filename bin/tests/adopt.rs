@@ -278,12 +278,19 @@ fn a_right_that_the_source_has_revoked_does_not_move() {
     // The adoption of a further topic leaves the ACLs of the first one to Ottla.
     connect(&target).delete_acls(&of("bob")).unwrap();
     produce(&source, "later", "b\n");
+    source.print(&words("acl deny eve --operation read --topic orders"));
+    source.print(&words("acl allow dave --operation read --group billing"));
     drop(follow(&source, &target, 1));
     target.print(&words("acl allow carol --operation read --topic later"));
     assert!(!target.tool(&words(FINISH)).status.success());
     target.print(&words(&format!("{FINISH} --keep-own-acls")));
     let listed = target.print(&words("acl list"));
-    assert_eq!(["alice", "bob", "carol", "monitor"].map(|user| listed.contains(user)), [false, false, true, true]);
+    assert_eq!(["alice", "bob", "carol", "dave", "eve"].map(|user| listed.contains(user)), [false, false, true, false, true]);
+
+    produce(&source, "last", "c\n");
+    drop(follow(&source, &target, 1));
+    target.print(&words(&format!("{FINISH} --keep-own-acls --add-all-acls")));
+    assert!(target.print(&words("acl list")).contains("dave"));
 }
 
 #[test]

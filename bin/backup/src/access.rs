@@ -15,7 +15,7 @@ use ottla_core::security::{Acl, AclFilter, Operation, PatternType, Permission, Q
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-const EDITS_PER_REQUEST: usize = 1_000;
+pub(crate) const EDITS_PER_REQUEST: usize = 1_000;
 
 /// The SCRAM credentials of each user, as `ottla_core::api::backup` writes them.
 pub(crate) type Users = BTreeMap<String, Vec<String>>;
@@ -141,6 +141,11 @@ impl Cluster {
                     name.clone().map_or(QuotaName::Default, QuotaName::Named);
             }
             let edits = quota.values.iter().filter_map(|(kind, value)| Some((QuotaKind::of_name(kind)?, Some(*value))));
+            for (kind, value) in edits.clone() {
+                if let Some(own) = present.get(&entity).and_then(|own| own.get(&kind)).filter(|own| Some(own.get()) != value) {
+                    warn(format!("{entity} keeps its {}={} of this cluster, which differs", kind.name(), own.get()));
+                }
+            }
             let edits: Vec<_> =
                 edits.filter(|(kind, _)| present.get(&entity).is_none_or(|own| !own.contains_key(kind))).collect();
             if !edits.is_empty() {
@@ -174,6 +179,10 @@ impl Cluster {
         for ResourceSettings { kind, name, values } in settings {
             let resource = Resource { kind: *kind, name: name.clone() };
             let present = self.overrides(&resource).await?;
+            for (setting, own) in present.iter().filter(|(setting, own)| values.get(*setting).is_some_and(|it| it != *own)) {
+                let owner = if name.is_empty() { "the cluster" } else { name };
+                warn(format!("{owner} keeps its setting {setting}={own}, and does not get {}", values[setting]));
+            }
             let missing =
                 values.iter().filter(|(name, _)| !present.contains_key(*name) && !LETTER_SETTINGS.contains(&name.as_str()));
             let edits: Vec<_> = missing.map(|(name, value)| (name.as_str(), Some(value.as_str()))).collect();

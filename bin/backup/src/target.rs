@@ -80,7 +80,7 @@ fn change_of(Pair { original, copy }: &Pair, present: Option<&Topic>) -> Option<
     let Some(present) = present.filter(|present| present.id == copy.id) else {
         return Some(format!("{} was deleted", copy.name));
     };
-    if present.partitions != original.partitions.max(copy.partitions) {
+    if present.partitions != original.partitions {
         return Some(format!("{} has {} partitions", copy.name, present.partitions));
     }
     let (name, value) = differences(original, present).into_iter().find(|(name, _)| !is_of_tiers(name))?;
@@ -117,15 +117,29 @@ impl Cluster {
 
     /// Gives a copy the partitions and the settings of its source.
     pub(crate) async fn align(&mut self, source: &Topic, copy: &Topic) -> Result<()> {
+        if copy.partitions > source.partitions {
+            return Err(format!(
+                "the copy {} has more partitions than its original; delete the topic to copy it again",
+                copy.name
+            )
+            .into());
+        }
         if copy.partitions < source.partitions {
-            self.during(Some(copy), async |it| {
-                Ok(it.client.create_partitions_async(&copy.name, source.partitions, None).await?)
-            })
-            .await?;
+            self.during([copy], async |it| Ok(it.client.create_partitions_async(&copy.name, source.partitions, None).await?))
+                .await?;
         }
         let mut edits = differences(source, copy);
         match self.edit(copy, &edits).await {
             Err(Error::Cluster(failure)) if !failure.may_pass() && edits.keys().any(|name| is_of_tiers(name)) => {
+                // If the cluster has tiers, a value is wrong.
+                if self
+                    .client
+                    .check_configs_async(&Resource::topic(&copy.name), &[("remote.storage.enable", Some("true"))])
+                    .await
+                    .is_ok()
+                {
+                    return Err(failure.into());
+                }
                 edits.retain(|name, _| !is_of_tiers(name));
                 self.edit(copy, &edits).await?;
                 warn(format!("topic {} keeps all its records on the brokers' disks: {failure}", copy.name));
@@ -142,7 +156,7 @@ impl Cluster {
         // The controller refuses to give an open topic its origin again, even if the broker has not heard of the opening.
         let origin = copy.import().filter(|_| !Mutant::NoFence.is_on()).map(|origin| (IMPORT_SETTING, Some(origin)));
         let edits: Vec<_> = edits.iter().map(|(name, value)| (name.as_str(), value.as_deref())).chain(origin).collect();
-        self.during(Some(copy), async |it| Ok(it.client.alter_configs_async(&Resource::topic(&copy.name), &edits).await?)).await
+        self.during([copy], async |it| Ok(it.client.alter_configs_async(&Resource::topic(&copy.name), &edits).await?)).await
     }
 
     /// Opens topics whose imports have ended. Fails if one is gone, or lacks the partitions or settings of its original.

@@ -5,6 +5,7 @@ use super::{PATIENCE, committed_records, connect, create, place, produce, start,
 use crate::adopt::{FINISH, commit, follow, offset};
 use crate::broker::{Broker, Process, ottla};
 use ottla_core::api::import::IMPORT_CLIENT_ID;
+use ottla_core::api::import_fence::client_id_during;
 use ottla_core::protocol::ApiKey;
 use std::process::Stdio;
 use std::sync::mpsc::Receiver;
@@ -74,6 +75,27 @@ fn a_late_finish_moves_no_group_back() {
     let (is_done, said) = stall(&target, requests, FINISH, ApiKey::OffsetCommit, || commit(&target, "billing", 3));
     assert!(is_done, "{said}");
     assert_eq!(offset(&target, "billing"), Some((3, String::new())));
+}
+
+#[test]
+fn a_late_finish_brings_no_deleted_group_back() {
+    let (source, (target, requests)) = (start("late-group"), relay::start("late-group-copy", "ottla-adopt-finish"));
+    produce(&source, "orders", "a\n");
+    commit(&source, "billing", 1);
+    drop(follow(&source, &target, 1));
+    stall(&target, requests, FINISH, ApiKey::OffsetCommit, || connect(&target).delete_group("billing").unwrap());
+    assert_eq!(offset(&target, "billing"), None);
+}
+
+#[test]
+fn the_fence_holds_as_soon_as_one_of_its_topics_is_open() {
+    let target = start("fence");
+    target.print(&words("topic create closed --config ottla.import=test"));
+    target.print(&words("topic create open"));
+    let [closed, open] =
+        ["closed", "open"].map(|name| connect(&target).metadata(Some(&[name])).unwrap().topics[0].topic_id.to_string());
+    let passes = |ids: &[&str]| connect(&target).named(&client_id_during(ids)).delete_acls(&[Default::default()]).is_ok();
+    assert_eq!([passes(&[closed.as_str(); 1_400]), passes(&[&closed, &open]), passes(&["nonsense"])], [true, false, false]);
 }
 
 #[test]

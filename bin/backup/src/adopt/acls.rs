@@ -1,40 +1,47 @@
-//! Keeps Ottla's ACLs like those of the source.
+//! Keeps Ottla's ACLs like those of the source, as far as `acl_rules` allows.
 //!
 //! Ottla may have ACLs of its own, so `ottla adopt` removes only those that it has seen at the source. It misses one that is revoked
-//! while it does not run. So each copy has the checksum of Ottla's own ACLs from the beginning, and `finish` refuses if they differ now.
-//! The ACLs of a topic that has moved belong to Ottla.
+//! while it does not run. So each copy has the checksum of Ottla's own rights from the beginning, and `finish` asks if they differ now.
 
-use super::survey::{Clusters, Survey, or_nothing};
-use crate::access::acl_row;
+use super::acl_rules::{Stage, Verdict, covers, is_portable};
+use super::survey::{Clusters, Survey, or_nothing, origin};
+use crate::access::{EDITS_PER_REQUEST, acl_row};
+use crate::cluster::Cluster;
 use crate::error::{Result, some_of};
 use crate::mutant::Mutant;
 use crate::origin::Origin;
 use crate::progress::warn;
-use crate::topics::Topic;
+use crate::topics::{Selection, Topic};
 use bytes::Bytes;
-use ottla_core::security::{Acl, AclFilter, PatternType, Permission, ResourceType};
+use ottla_core::security::{Acl, AclFilter, Permission};
 use std::collections::BTreeSet;
 
-/// The ACLs of both clusters. All sets are empty if the source shows no ACLs.
+/// The options with which the user decides about ACLs.
+#[derive(Clone, Copy, Debug, Default, clap::Args)]
+pub(super) struct AclChoice {
+    /// Where the command asks about an ACL, leave Ottla as it is.
+    #[arg(long)]
+    keep_own_acls: bool,
+    /// Give Ottla all rights that the source gives, also on topics that are open already.
+    #[arg(long)]
+    add_all_acls: bool,
+}
+
+/// The ACLs of both clusters. All sets are empty if one has no authorizer.
 #[derive(Debug, Default)]
 pub(super) struct Acls {
-    originals: BTreeSet<Acl>,
+    /// `None` if the source hides them.
+    originals: Option<BTreeSet<Acl>>,
     /// Only the source has them.
     missing: BTreeSet<Acl>,
     /// Only Ottla has them.
     further: BTreeSet<Acl>,
-    /// Whether Ottla has an authorizer.
-    are_checked: bool,
+    stage: Stage,
 }
 
-/// The checksum of Ottla's own ACLs when the adoption of this copy began. `None` if it had none.
+/// The checksum of Ottla's own rights when the adoption of this copy began. `None` if it knew of none.
 pub(super) fn own_at_first(copy: &Topic) -> Option<&str> {
     if let Origin::Adoption { own_acls, .. } = copy.origin()? { own_acls } else { None }
-}
-
-/// The one topic that an ACL names.
-fn topic_of(acl: &Acl) -> Option<&String> {
-    (acl.resource_type == ResourceType::Topic && acl.pattern == PatternType::Literal).then_some(&acl.name)
 }
 
 impl Clusters {
@@ -42,69 +49,121 @@ impl Clusters {
     pub(super) async fn acls(&mut self, survey: &Survey) -> Result<Acls> {
         // In this order, an ACL that another command copies meanwhile does not look like Ottla's own.
         let present = self.target.acls().await?;
-        let Some(originals) = or_nothing("ACLs", self.source.acls().await)? else { return Ok(Acls::default()) };
-        let (are_checked, present) = (present.is_some(), present.unwrap_or_default());
-        let names = originals.symmetric_difference(&present).filter_map(topic_of);
-        let mut open = self.target.topics_among(names.filter(|name| are_checked && !survey.follows(name))).await?;
-        open.retain(|_, topic| topic.import().is_none());
-        let mut moved = self.source.topics_among(open.keys()).await?;
-        moved.retain(|name, original| open[name].id == original.id);
-        let only_in = |one: &BTreeSet<Acl>, other: &BTreeSet<Acl>| {
-            one.difference(other).filter(|acl| topic_of(acl).is_none_or(|name| !moved.contains_key(name))).cloned().collect()
+        let originals = match or_nothing("ACLs", self.source.acls().await.map(Some))? {
+            Some(None) => return Ok(Acls::default()),
+            shown => shown.flatten(),
         };
-        Ok(Acls { missing: only_in(&originals, &present), further: only_in(&present, &originals), originals, are_checked })
+        let shown = originals.clone().unwrap_or_default();
+        let Some(present) = present else {
+            // This only warns.
+            return self.target.during(survey.copies(), async |it| it.add_acls(&shown).await).await.map(|()| Acls::default());
+        };
+        let stage = if shown == present { Stage::default() } else { self.stage(survey).await? };
+        Ok(Acls { missing: &shown - &present, further: &present - &shown, originals, stage })
+    }
+
+    /// It lists the topics after the ACLs, because a user may delete both together.
+    async fn stage(&mut self, survey: &Survey) -> Result<Stage> {
+        let listed = self.source.client.persist_async(async |client| client.metadata_async(None).await).await?.topics;
+        let originals: BTreeSet<String> = listed.iter().map(|topic| topic.topic_id.to_string()).collect();
+        let mut stage = Stage { followed: survey.copies().map(|copy| copy.name.clone()).collect(), ..Stage::default() };
+        for (name, topic) in self.target.topics(&Selection::default()).await? {
+            if origin(&topic).is_some_and(|(id, _)| !originals.contains(id)) {
+                stage.stopped.insert(name);
+            } else if topic.import().is_none() && !survey.follows(&name) {
+                stage.is_later |= originals.contains(&topic.id);
+                stage.open.insert(name);
+            }
+        }
+        Ok(stage)
     }
 
     /// Adds the missing ACLs, and removes those of `seen` that the source has revoked. Keeps `seen` for the next call.
-    pub(super) async fn copy_acls(&mut self, survey: &Survey, seen: &mut BTreeSet<Acl>) -> Result<()> {
-        let Some(copy) = survey.copies().next() else { return Ok(()) };
-        let Acls { originals, missing, further, .. } = self.acls(survey).await?;
-        let revoked: Vec<AclFilter> = further.intersection(seen).cloned().map(filter_of).collect();
+    pub(super) async fn copy_acls(&mut self, survey: &Survey, seen: &mut BTreeSet<Acl>, choice: AclChoice) -> Result<()> {
+        if survey.followed.is_empty() {
+            return Ok(());
+        }
+        let Acls { originals: Some(originals), mut missing, further, stage } = self.acls(survey).await? else { return Ok(()) };
+        missing.retain(|acl| stage.of_missing(acl) == Verdict::Follow || (choice.add_all_acls && is_portable(acl)));
+        let mut revoked: Vec<&Acl> =
+            further.iter().filter(|acl| stage.of_further(acl, seen.contains(acl)) == Verdict::Follow).collect();
+        // In the other order, a user would have more rights for a moment.
+        revoked.sort_by_key(|acl| acl.permission == Permission::Deny);
+        for acl in missing.iter().filter(|acl| covers(acl, &stage.open)) {
+            warn(format!("this ACL of the source also applies to topics that are open in Ottla: {acl}"));
+        }
         // A request that fails may have had its effect.
         seen.extend(originals.iter().cloned());
-        if !missing.is_empty() {
-            self.target.during(Some(copy), async |target| target.add_acls(&missing).await).await?;
-        }
-        if !revoked.is_empty() {
-            self.target.during(Some(copy), async |target| Ok(target.client.delete_acls_async(&revoked).await?)).await?;
-        }
+        let change = async |target: &mut Cluster| {
+            if !missing.is_empty() {
+                target.add_acls(&missing).await?;
+            }
+            for acls in revoked.chunks(EDITS_PER_REQUEST / 10) {
+                target.client.delete_acls_async(&acls.iter().copied().cloned().map(filter_of).collect::<Vec<_>>()).await?;
+            }
+            Ok(())
+        };
+        self.target.during(survey.copies(), change).await?;
         *seen = originals;
         Ok(())
+    }
+
+    /// Tells the user early that `finish` would ask.
+    pub(super) async fn warn_of_acls(&mut self, survey: &Survey) {
+        if let Ok(acls) = self.acls(survey).await
+            && let Err(error) = acls.require_no_question(survey)
+        {
+            warn(format!("`ottla adopt finish` would refuse: {error}"));
+        }
     }
 }
 
 impl Acls {
-    fn further_rights(&self) -> impl Iterator<Item = &Acl> {
-        self.further.iter().filter(|acl| acl.permission == Permission::Allow)
-    }
-
     /// The checksum of the rights that only Ottla gives. `None` if there are none.
-    pub(super) fn own(&self) -> Option<String> {
-        let rows: Vec<Bytes> =
-            self.further_rights().flat_map(acl_row).map(|word| format!("{}:{word}", word.len()).into()).collect();
+    fn checksum(&self) -> Option<String> {
+        let rights = self.further.iter().filter(|acl| acl.permission == Permission::Allow);
+        let rows: Vec<Bytes> = rights.flat_map(acl_row).map(|word| format!("{}:{word}", word.len()).into()).collect();
         (!rows.is_empty()).then(|| format!("{:x}", ottla_store::checksum(&rows)))
     }
 
-    /// Fails if Ottla lacks an ACL, or may give a right that the source has revoked. `keeps_own` allows the latter.
-    pub(super) fn require_copied(&self, survey: &Survey, keeps_own: bool) -> Result<()> {
-        if self.are_checked && !self.missing.is_empty() {
-            return Err(
-                format!("ACLs have changed while the command ran, and Ottla lacks these: {}", some_of(&self.missing)).into()
-            );
+    /// The same before the first copy, unless an earlier adoption may have left them.
+    pub(super) fn own(&self) -> Option<String> {
+        self.checksum().filter(|_| !self.stage.is_later && self.stage.open.iter().all(|name| name.starts_with('_')))
+    }
+
+    /// Fails if Ottla lacks an ACL that the command has copied, or if the user has to decide about one. Names the other differences.
+    pub(super) fn require_copied(&self, survey: &Survey, choice: AclChoice) -> Result<()> {
+        let lacking = some_of(self.missing.iter().filter(|acl| self.stage.of_missing(acl) == Verdict::Follow));
+        if !lacking.is_empty() {
+            return Err(format!("ACLs have changed while the command ran, and Ottla lacks these: {lacking}").into());
         }
-        let is_known = self.own().is_none_or(|own| survey.copies().all(|copy| own_at_first(copy) == Some(&own)));
-        if !is_known && !keeps_own && !Mutant::RevokedAclStays.is_on() {
-            self.further_rights().for_each(|acl| warn(format!("only Ottla has this ACL: {acl}")));
-            return Err(
-                "Ottla allows more than the source, which may have revoked those ACLs; remove them with `ottla acl remove`, or \
-                        add --keep-own-acls if they are Ottla's own"
-                    .into(),
-            );
+        if !choice.keep_own_acls && !Mutant::RevokedAclStays.is_on() {
+            self.require_no_question(survey)?;
         }
+        self.missing.iter().for_each(|acl| warn(format!("only the source has this ACL: {acl}")));
         if !self.further.is_empty() {
             warn(format!("Ottla keeps ACLs that the source lacks: {}", some_of(&self.further)));
         }
         Ok(())
+    }
+
+    fn require_no_question(&self, survey: &Survey) -> Result<()> {
+        // If all copies have new ids, an earlier adoption has had the old ones.
+        let (checksum, is_first) = (self.checksum(), survey.followed.iter().any(|pair| pair.copy.id == pair.original.id));
+        let are_own = is_first && survey.copies().all(|copy| own_at_first(copy) == checksum.as_deref());
+        let further = self.further.iter().filter(|acl| !are_own && self.stage.of_further(acl, false) == Verdict::Ask);
+        let missing = self.missing.iter().filter(|acl| self.stage.of_missing(acl) == Verdict::Ask);
+        let lines = further.map(|acl| format!("only Ottla has this ACL: {acl}")).chain(missing.map(|acl| {
+            format!("only the source has this ACL: {acl}{}", if is_portable(acl) { "" } else { "; its host is no IP address" })
+        }));
+        let lines: Vec<String> = lines.collect();
+        if lines.is_empty() {
+            return Ok(());
+        }
+        lines.into_iter().for_each(warn);
+        Err("the ACLs above differ, and one cluster may have revoked them; correct them with `ottla acl`, take those of the source \
+             with --add-all-acls, or leave Ottla as it is with --keep-own-acls"
+            .into())
     }
 }
 

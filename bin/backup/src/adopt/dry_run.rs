@@ -83,9 +83,12 @@ pub(super) async fn of_users(Clusters { source, target }: &mut Clusters) -> Resu
 }
 
 async fn of_acls(Clusters { source, target }: &mut Clusters) -> Result<Findings> {
-    let count = source.acls().await?.map_or(0, |acls| acls.len());
-    let is_lost = count > 0 && target.acls().await?.is_none();
-    Ok(Vec::from_iter(is_lost.then(|| (format!("{count} ACLs"), "Ottla's brokers don't set authorizer.class.name".into()))))
+    let acls = source.acls().await?.unwrap_or_default();
+    if !acls.is_empty() && target.acls().await?.is_none() {
+        return Ok(vec![(format!("{} ACLs", acls.len()), "Ottla's brokers don't set authorizer.class.name".into())]);
+    }
+    let foreign = acls.iter().filter(|acl| !super::acl_rules::is_portable(acl));
+    Ok(foreign.map(|acl| (acl.to_string(), "its host is no IP address".into())).collect())
 }
 
 async fn of_groups(clusters: &mut Clusters) -> Result<Findings> {

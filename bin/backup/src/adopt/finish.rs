@@ -1,6 +1,7 @@
 //! `ottla adopt finish`: makes sure that the source is at rest, copies the rest, and opens the topics. Only that last step can't be
 //! undone. The command may run beside `ottla adopt`, because an import takes each batch once.
 
+use super::acls::AclChoice;
 use super::copier::{Copier, Share, shares};
 use super::offsets::{marked, opened, remove_gone, restore_final, unmark};
 use super::survey::{Clusters, NOTHING_ADOPTED, Options, REMEDY, Survey, ids, or_nothing, origin};
@@ -30,9 +31,8 @@ pub(super) struct Finish {
     skip_verify: bool,
     #[command(flatten)]
     active: ActiveGroups,
-    /// Go on although Ottla has ACLs that the source lacks, and that it did not have when the adoption began.
-    #[arg(long)]
-    keep_own_acls: bool,
+    #[command(flatten)]
+    acls: AclChoice,
     /// Open the topics as they are, because the source is lost. The copies may lack records, and have parts of transactions.
     #[arg(long)]
     without_source: bool,
@@ -62,7 +62,7 @@ impl Finish {
         self.require_same_topics(clusters, &survey).await?;
         require_rest(&mut clusters.source, &extents).await?;
         clusters.source.retry(async |source| require_no_transaction(source, &extents).await).await?;
-        clusters.copy_acls(&survey, &mut BTreeSet::new()).await?;
+        clusters.copy_acls(&survey, &mut BTreeSet::new(), self.acls).await?;
         let (threads, progress) = (self.options.threads, Progress::new("copied"));
         threads
             .map(&shares(&survey, threads.count()), || (), async |(), share| self.catch_up(share, &extents, &progress).await)
@@ -77,14 +77,16 @@ impl Finish {
             return Err(format!("another `ottla adopt finish` has opened these topics meanwhile: {opened}").into());
         }
         self.active.check("in Ottla", &remove_gone(&mut clusters.target, &groups, &survey).await?)?;
-        self.active.check("in Ottla", &clusters.target.set_offsets(&marked(groups.clone())).await?)?;
-        copy_the_rest(clusters, &survey).await?;
+        self.active.check("in Ottla", &clusters.target.import_offsets(marked(groups.clone()), &survey.followed).await?)?;
         let with_copies =
             || Clusters { target: Cluster::with_copies(&self.options.reach, survey.copies()), ..self.options.clusters() };
         threads.map(&partitions, with_copies, async |clusters, at| end_import(clusters, at, extents[at].end).await).await?;
         self.require_no_change(clusters, &survey, &extents, &groups).await?;
+        // Ottla keeps the values that it has, so they come only when nothing else can stop this run.
+        copy_the_rest(clusters, &survey).await?;
+        self.require_no_change(clusters, &survey, &extents, &groups).await?;
         // The mark stays until the topics are open. After a kill, the next run must still know these offsets as copies.
-        self.active.check("in Ottla", &clusters.target.set_offsets(&marked(groups.clone())).await?)?;
+        self.active.check("in Ottla", &clusters.target.import_offsets(marked(groups.clone()), &survey.followed).await?)?;
         clusters.target.open(&survey.followed).await?;
         let settled = async {
             self.active.check("in Ottla", &restore_final(target, &groups, &survey).await?)?;
@@ -107,9 +109,6 @@ impl Finish {
         clusters.require_level(&survey).await?;
         clusters.require_no_reader(&survey).await?;
         for Pair { original, copy } in &mut survey.followed {
-            if copy.partitions > original.partitions {
-                return Err(format!("topic {} has more partitions in Ottla than at the source; {REMEDY}", copy.name).into());
-            }
             clusters.target.align(original, copy).await?;
             copy.partitions = original.partitions;
         }
@@ -154,7 +153,7 @@ impl Finish {
         let differs = |id: &&String| now.get(*id).map(|it| &it.offsets) != groups.get(*id).map(|it| &it.offsets);
         let moved: BTreeSet<String> = now.keys().chain(groups.keys()).filter(differs).cloned().collect();
         self.active.check("at the source", &Vec::from_iter(moved))?;
-        clusters.acls(survey).await?.require_copied(survey, self.keep_own_acls)?;
+        clusters.acls(survey).await?.require_copied(survey, self.acls)?;
         require_rest(&mut clusters.source, extents).await
     }
 
@@ -262,7 +261,7 @@ async fn copy_the_rest(clusters: &mut Clusters, survey: &Survey) -> Result<()> {
         target.add_letters(&settings, false).await?;
         target.add_quotas(&quotas).await
     };
-    target.during(survey.copies().next(), add).await
+    target.during(survey.copies(), add).await
 }
 
 async fn end_import(clusters: &mut Clusters, at: &TopicPartition, end: i64) -> Result<()> {

@@ -1,7 +1,7 @@
 //! `ottla adopt` without a command: threads copy the records, while this loop copies topics, settings, ACLs and group offsets.
 //! It outlasts failures of both clusters, and ends when `ottla adopt finish` has opened the topics.
 
-use super::acls::own_at_first;
+use super::acls::{AclChoice, own_at_first};
 use super::copier::{Copier, Share, shares};
 use super::survey::{Clusters, Options, REMEDY, Survey, ids, origin};
 use crate::cluster::{Cluster, Offsets};
@@ -112,7 +112,7 @@ impl Follower<'_> {
             let began = host::now();
             or_warn("the topics", self.copy_topics(&mut survey).await);
             // The ACLs must protect the first record of a new copy.
-            let protected = self.clusters.copy_acls(&survey, &mut self.acls).await;
+            let protected = self.clusters.copy_acls(&survey, &mut self.acls, AclChoice::default()).await;
             if protected.is_ok() {
                 shared.iter().zip(shares(&survey, shared.len())).for_each(|(shared, share)| *locked(shared) = share);
             }

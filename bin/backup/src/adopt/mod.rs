@@ -3,6 +3,7 @@
 //! All state is in Ottla: the setting `ottla.import` of a copy names the id of its original and the source's address, and the end of
 //! a partition says where to continue.
 
+mod acl_rules;
 mod acls;
 mod compare;
 mod copier;

@@ -52,7 +52,7 @@ pub(super) async fn follow(clusters: &mut Clusters, options: &Options, survey: &
     if !opened(&mut clusters.target, options, survey).await?.is_empty() {
         return Ok(Vec::new());
     }
-    let mut in_use = remove(&mut clusters.target, &gone, &groups, &present).await?;
+    let mut in_use = clusters.target.during(survey.copies(), async |it| remove(it, &gone, &groups, &present).await).await?;
     keep_offsets(&mut groups, |id, at, (offset, _)| {
         let is_dropped = |end: &i64| *offset > *end && Mutant::OffsetBeyondCopyIsDropped.is_on();
         let Some(end) = ends.get(at).filter(|end| !is_dropped(end)) else { return false };
@@ -61,7 +61,7 @@ pub(super) async fn follow(clusters: &mut Clusters, options: &Options, survey: &
         let own = present.get(id).and_then(|own| own.offset(at));
         own.is_none_or(|(own, metadata)| *own < *offset || (original < *own && metadata.starts_with(MARK)))
     });
-    in_use.extend(clusters.target.set_offsets(&marked(groups)).await?);
+    in_use.extend(clusters.target.import_offsets(marked(groups), &survey.followed).await?);
     Ok(in_use)
 }
 
@@ -84,7 +84,13 @@ pub(super) async fn restore_final(target: &mut Cluster, finals: &Groups, survey:
         own.is_none_or(|(own, metadata)| metadata.starts_with(MARK) || (present[id].is_share && own < last))
     });
     in_use.extend(target.set_offsets(&older).await?);
-    Ok(in_use)
+    // The brokers give no offset back that a client may have deleted since the opening.
+    keep_offsets(&mut older, |id, at, _| {
+        !finals[id].is_share && !in_use.iter().any(|it| it == id) && present.get(id).is_none_or(|own| own.offset(at).is_none())
+    });
+    let lost =
+        some_of(older.iter().flat_map(|(id, it)| it.places().map(move |(at, offset)| format!("{offset} of {id} in {at}"))));
+    if lost.is_empty() { Ok(in_use) } else { Err(format!("another client has deleted these offsets: {lost}").into()) }
 }
 
 /// Removes the copied offsets that the source lacks. Returns the groups that are in use.
@@ -97,7 +103,7 @@ pub(super) async fn remove_gone(target: &mut Cluster, originals: &Groups, survey
     keep_offsets(&mut gone, |id, at, (_, metadata)| {
         metadata.starts_with(MARK) || (!present[id].has_members && (present[id].is_share || unmarked.contains(at.topic.as_str())))
     });
-    remove(target, &gone, originals, &present).await
+    target.during(survey.copies(), async |it| remove(it, &gone, originals, &present).await).await
 }
 
 /// The offsets in the followed topics that only Ottla has.

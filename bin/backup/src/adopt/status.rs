@@ -66,6 +66,7 @@ pub(super) async fn show(options: &Options, print: &Print) -> Result<()> {
     let mut report = Report::default();
     report.add(section);
     host::report(print, &report)?;
+    clusters.warn_of_acls(&survey).await;
     if stopped.is_empty() {
         clusters.require_none_left(&survey).await
     } else {
@@ -85,6 +86,7 @@ pub(super) async fn verify(options: &Options) -> Result<()> {
     survey.require_none_stopped()?;
     survey.require_copies()?;
     clusters.require_none_left(&survey).await?;
+    clusters.warn_of_acls(&survey).await;
     host::print(&format!("{records} records in {} partitions are equal. The lag was {behind}.\n", names.len()))
 }
 

@@ -9,7 +9,7 @@ use super::repository::{Repository, Source};
 use crate::access::acl_of;
 use crate::cluster::Cluster;
 use crate::error::{Result, some_of};
-use crate::groups::{ActiveGroups, Group, Groups, keep_topics};
+use crate::groups::{ActiveGroups, keep_topics};
 use crate::host::{self, say};
 use crate::mutant::Mutant;
 use crate::origin::Origin;
@@ -76,7 +76,6 @@ impl Restore {
         cluster.require_level(&topics, async || Ok(manifest.settings.clone()), !manifest.acls.is_empty()).await?;
         topics.iter().for_each(|topic| warn_of_retention(topic, manifest.time_ms));
         let mut pairs = self.prepare(cluster, &id, &manifest, &topics).await?;
-        let first = pairs.first().map(|pair| pair.copy.clone());
         say!("Restoring {} from backup {id}.", size(manifest.bytes()));
         let (gaps, closed) = self
             .import(&repository, &manifest, &pairs)
@@ -84,12 +83,13 @@ impl Restore {
             .map_err(|error| format!("{error}. The topics refuse producers until a restore finishes"))?;
         pairs.retain(|pair| !closed.contains(&pair.copy.name));
         keep_topics(&mut manifest.groups, |topic| !closed.contains(topic));
+        let copies = pairs.iter().map(|pair| &pair.copy);
         // Earlier, the topic of an unfinished restore could not be deleted.
-        cluster.during(first.as_ref(), async |it| it.add_letters(&manifest.settings, !manifest.acls.is_empty()).await).await?;
-        self.set_offsets(cluster, &manifest.groups, &pairs).await?;
-        cluster.during(first.as_ref(), async |it| it.add_users(&manifest.users).await).await?;
+        cluster.during(copies.clone(), async |it| it.add_letters(&manifest.settings, !manifest.acls.is_empty()).await).await?;
+        self.active.check("in this cluster", &cluster.import_offsets(manifest.groups.clone(), &pairs).await?)?;
+        cluster.during(copies.clone(), async |it| it.add_users(&manifest.users).await).await?;
         // Earlier, a quota would slow the import down.
-        cluster.during(first.as_ref(), async |it| it.add_quotas(&manifest.quotas).await).await?;
+        cluster.during(copies.clone(), async |it| it.add_quotas(&manifest.quotas).await).await?;
         cluster.open(&pairs).await?;
         say!("Restored {} topics, {} groups and {} users.", pairs.len(), manifest.groups.len(), manifest.users.len());
         super::print_gaps(&gaps);
@@ -138,7 +138,10 @@ impl Restore {
             }
             return Ok(manifest);
         }
-        let Manifest { time_ms, topics, mut groups, settings, lacks, .. } = manifest;
+        let Manifest { time_ms, topics, mut groups, settings, lacks, acls, .. } = manifest;
+        if !acls.is_empty() {
+            warn("--topic restores no ACLs, so those of this cluster decide who reads the topics".to_owned());
+        }
         let configured = settings.iter().filter(|it| it.kind == Resource::GROUP && groups.contains_key(&it.name));
         let configured = some_of(configured.map(|it| it.name.clone()));
         if !configured.is_empty() {
@@ -190,8 +193,8 @@ impl Restore {
         for topics in [read, others] {
             copies.extend(self.threads.map(&topics, target, &create).await?.into_iter().map(|copy| (copy.name.clone(), copy)));
         }
-        cluster.during(copies.values().next(), async |it| it.add_acls(&acls).await).await?;
-        cluster.during(copies.values().next(), async |it| it.add_settings(&manifest.settings).await).await?;
+        cluster.during(copies.values(), async |it| it.add_acls(&acls).await).await?;
+        cluster.during(copies.values(), async |it| it.add_settings(&manifest.settings).await).await?;
         let inheriting = cluster.topics_among(copies.keys()).await?;
         let align = async |cluster: &mut Cluster, original: &Topic| {
             let created = &copies[&original.name];
@@ -199,20 +202,6 @@ impl Restore {
             cluster.align(original, copy).await.map(|()| Pair { original: original.clone(), copy: copy.clone() })
         };
         self.threads.map(topics, target, align).await
-    }
-
-    /// Goes topic by topic, so that no offset reaches a topic that has replaced its copy.
-    async fn set_offsets(&self, cluster: &mut Cluster, groups: &Groups, pairs: &[Pair]) -> Result<()> {
-        let mut in_use = BTreeSet::new();
-        for Pair { copy, .. } in pairs {
-            let part = |(id, group): (&String, &Group)| {
-                let offsets = [(copy.name.clone(), group.offsets.get(&copy.name)?.clone())].into();
-                Some((id.clone(), Group { offsets, ..*group }))
-            };
-            let parts: Groups = groups.iter().filter_map(part).collect();
-            in_use.extend(cluster.during(Some(copy), async |it| it.set_offsets(&parts).await).await?);
-        }
-        self.active.check("in this cluster", &Vec::from_iter(in_use))
     }
 
     /// Returns a sentence for each gap, and the topics with a partition that has failed.
