@@ -16,6 +16,7 @@
 
 mod admission;
 mod census;
+mod courier;
 mod reader;
 mod shards;
 mod visitor;
@@ -29,7 +30,6 @@ use crate::client_limits::ClientLimits;
 use crate::complaints::{COMPLAINTS_MAX, Complaints};
 use crate::connection::Connection;
 use crate::host::{Host, Writer};
-use crate::inbox::Inbox;
 use crate::limits::{FRAME_MS_MAX, TLS_HANDSHAKES_MAX, WRITE_MS_MAX};
 use crate::metrics::ClientMetrics;
 use crate::reception::Reception;
@@ -41,6 +41,7 @@ use core::future::poll_fn;
 use core::net::SocketAddr;
 use core::pin::pin;
 use core::task::Poll;
+use courier::Courier;
 use ottla_core::ids::{ConnectionId, ListenerId, RequestNumber};
 use ottla_core::input::Input;
 use ottla_core::log::{Compaction, TimeSearch};
@@ -68,7 +69,7 @@ const EVICTED: &str = "it sent no request or did not log in, and a new connectio
 pub(crate) struct Clients(Rc<Registry>);
 
 struct Registry {
-    inbox: Inbox,
+    inbox: Courier,
     log: Logger,
     limits: ClientLimits,
     neighbours: Neighbours,
@@ -118,7 +119,7 @@ struct Client {
 impl Clients {
     fn new(Setup { inbox, limits, log, reception }: Setup, neighbours: Neighbours) -> Clients {
         Clients(Rc::new(Registry {
-            inbox,
+            inbox: Courier::new(inbox),
             log,
             limits,
             neighbours,

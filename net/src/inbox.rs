@@ -22,6 +22,8 @@ use std::sync::Arc;
 pub(crate) enum Fact {
     /// For the core.
     Input(Input),
+    /// The same from one poll of a network thread.
+    Inputs(Vec<Input>),
     /// Appends that one fsync has made durable. They share one entry, one wake-up and one round.
     Durable(Vec<DiskId>),
     /// A request for the node's metrics.
@@ -42,7 +44,7 @@ pub struct Lookout(mpsc::UnboundedSender<Fact>);
 
 /// Takes facts out; the node owns it.
 #[derive(Debug)]
-pub struct InboxReceiver(pub(crate) mpsc::UnboundedReceiver<Fact>, std::vec::IntoIter<DiskId>);
+pub struct InboxReceiver(pub(crate) mpsc::UnboundedReceiver<Fact>, std::vec::IntoIter<Input>);
 
 pub(crate) fn durable(id: DiskId) -> Input {
     Input::Disk(DiskDone { id, stage: DiskStage::Durable })
@@ -58,6 +60,9 @@ impl Inbox {
     /// Adds a fact. If the node has ended, drops the fact.
     pub fn send(&self, input: Input) {
         let _ = self.0.unbounded_send(Fact::Input(input));
+    }
+    pub(crate) fn send_all(&self, inputs: Vec<Input>) {
+        let _ = self.0.unbounded_send(Fact::Inputs(inputs));
     }
     /// Reports disk operations as durable, for less than each of them would cost with [`Inbox::send`].
     pub fn send_durable(&self, ids: Vec<DiskId>) {
@@ -104,12 +109,13 @@ impl InboxReceiver {
     /// The next input for the core; `None` if all senders are gone. For tests; the node takes facts itself.
     pub async fn next(&mut self) -> Option<Input> {
         loop {
-            if let Some(id) = self.1.next() {
-                return Some(durable(id));
+            if let Some(input) = self.1.next() {
+                return Some(input);
             }
             match self.0.recv().await.ok()? {
                 Fact::Input(input) => return Some(input),
-                Fact::Durable(ids) => self.1 = ids.into_iter(),
+                Fact::Durable(ids) => self.1 = Vec::from_iter(ids.into_iter().map(durable)).into_iter(),
+                Fact::Inputs(inputs) => self.1 = inputs.into_iter(),
                 Fact::Look(_) | Fact::Scrape(_) | Fact::Acls(..) => {}
             }
         }

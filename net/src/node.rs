@@ -101,6 +101,10 @@ impl<H: Host, M: Machine> Node<H, M> {
         while let Some(fact) = next {
             match fact {
                 Fact::Input(input) => self.take_in(now, input),
+                Fact::Inputs(inputs) => {
+                    taken += inputs.len().saturating_sub(1);
+                    inputs.into_iter().for_each(|input| self.take_in(now, input));
+                }
                 Fact::Durable(ids) => {
                     taken += ids.len().saturating_sub(1);
                     ids.into_iter().for_each(|id| self.take_in(now, crate::inbox::durable(id)));

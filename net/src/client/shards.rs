@@ -100,6 +100,8 @@ impl Shard {
     pub fn serve<H: Host>(self, host: &H, listeners: Vec<(ListenerId, H::Listener)>) {
         let clients = Clients::new(self.setup, self.neighbours);
         clients.serve(host, listeners);
+        let gathering = clients.clone();
+        host.spawn(async move { gathering.0.inbox.gather().await });
         host.spawn(take_orders(clients, host.clone(), self.mailbox));
     }
 }

@@ -4,6 +4,7 @@ use super::reader::{hand_over, note_bytes, shake_hands};
 use super::*;
 use crate::handshake::tests::Streams;
 use crate::host::Reader;
+use crate::inbox::Inbox;
 use crate::limits::TLS_HANDSHAKE_MS_MAX;
 use crate::limits::{CLOSED_BYTES_MAX, CONNECTIONS_MAX, READ_BYTES};
 use bytes::{BufMut, BytesMut};
