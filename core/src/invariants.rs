@@ -88,6 +88,10 @@ impl Checked {
                     None => self.logs.push((revision, state)),
                 }
             }
+            if is_changed {
+                let is_told = broker.sessions.known_ends(raft.id()).all(|end| end >= raft.high_watermark());
+                assert!(is_told, "log {} has new records, and rests in a fetch session", raft.id());
+            }
             if is_changed || has_new_leaders {
                 check_leader_table(broker, raft);
             }

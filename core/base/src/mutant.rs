@@ -414,6 +414,12 @@ catalogue! {
     MinorityOverrules = 293,
     /// A leader whose disk is full keeps its partitions.
     FullLeaderStays = 294,
+    /// A late answer to a heartbeat wakes a sleeping leader.
+    LateAnswerWakes = 295,
+    /// A follower refuses to sleep if it has got a heartbeat in the same round.
+    BusyFollowerStaysAwake = 296,
+    /// A commit does not bring a resting partition back into the requests of its fetch sessions.
+    SessionMissesCommit = 297,
 }
 
 impl Mutant {

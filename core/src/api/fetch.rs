@@ -4,7 +4,7 @@
 //! and when `max.wait` expires. This check reads nothing from disk; it only works out what to read from each partition. Once
 //! the response is due, the broker reads those records and sends them.
 //!
-//! For an incremental Fetch request, [`super::fetch_session`] adds the partitions that the request leaves out.
+//! For an incremental Fetch request, [`super::fetch_session`] adds the partitions that the request leaves out, if they may have news.
 //!
 //! A consumer with `read_committed` gets the records before the last stable offset, and a list of the aborted transactions among
 //! them. The consumer skips the aborted records itself. The list has only transactions that overlap the records of this response.
@@ -16,7 +16,7 @@
 //! requested offset answers NOT_LEADER_OR_FOLLOWER. Kafka answers OFFSET_OUT_OF_RANGE, which makes a client with old metadata
 //! reset its position.
 
-use super::fetch_session::SessionUse;
+use super::fetch_session::{Key, SessionUse};
 use super::{READ_COMMITTED, TopicKey, View, check_epoch};
 use crate::disk::{FileName, ReadBytes};
 use crate::ids::{BrokerId, LeaderEpoch, LogId, Offset, TopicId};
@@ -52,7 +52,9 @@ pub struct FetchJob {
     version: i16,
     topics: Vec<(Text, Uuid)>,
     wanted: Vec<Wanted>,
-    session: SessionUse,
+    pub(crate) session: SessionUse,
+    /// Whether the session has further partitions, which join the job when they have news.
+    pub(crate) has_resting: bool,
     bytes_min: usize,
     bytes_max: i32,
     isolation: i8,
@@ -125,13 +127,34 @@ impl FetchJob {
     /// Looks up the partitions of a request. If it names a partition twice, the first place and the last position count.
     #[must_use]
     pub fn new(view: &View<'_>, version: i16, request: FetchRequest, session: SessionUse) -> FetchJob {
-        let mut topics: Vec<(Text, Uuid)> = Vec::with_capacity(request.topics.len());
-        let mut topic_places: SortedMap<(Text, Uuid), usize> = SortedMap::new();
-        let mut wanted: Vec<Wanted> = Vec::new();
-        let mut places: SortedMap<(usize, i32), usize> = SortedMap::new();
         let replica = if version >= 15 { request.replica_state.replica_id } else { request.replica_id };
+        let mut job = FetchJob {
+            version,
+            topics: Vec::new(),
+            wanted: Vec::new(),
+            has_resting: false,
+            session,
+            bytes_min: usize::try_from(request.min_bytes).unwrap_or(0),
+            bytes_max: request.max_bytes.min(view.fetch_bytes_max),
+            isolation: request.isolation_level,
+            rack: request.rack_id,
+            replica,
+            due: None,
+            reads_open: 0,
+            awaits_object: false,
+            is_new: true,
+        };
+        job.add(view, request.topics);
+        job
+    }
+
+    /// Adds partitions that the job lacks so far.
+    pub(crate) fn add(&mut self, view: &View<'_>, entries: Vec<request::Topics>) {
+        let (topics, wanted, version, replica) = (&mut self.topics, &mut self.wanted, self.version, self.replica);
+        let mut topic_places: SortedMap<(Text, Uuid), usize> = topics.iter().cloned().zip(0..).collect();
+        let mut places: SortedMap<(usize, i32), usize> = SortedMap::new();
         let is_impostor = replica >= 0 && view.allow(Operation::ClusterAction, ResourceType::Cluster, CLUSTER_NAME).is_err();
-        for entry in request.topics {
+        for entry in entries {
             let topic = *topic_places.entry((entry.topic, entry.topic_id)).or_insert_with_key(|named| {
                 topics.push(named.clone());
                 topics.len() - 1
@@ -150,21 +173,20 @@ impl FetchJob {
                 }
             }
         }
-        FetchJob {
-            version,
-            topics,
-            wanted,
-            session,
-            bytes_min: usize::try_from(request.min_bytes).unwrap_or(0),
-            bytes_max: request.max_bytes.min(view.fetch_bytes_max),
-            isolation: request.isolation_level,
-            rack: request.rack_id,
-            replica,
-            due: None,
-            reads_open: 0,
-            awaits_object: false,
-            is_new: true,
-        }
+    }
+
+    /// The partitions of a session that have nothing for the consumer: neither in the answer, nor after its reads.
+    pub(crate) fn idle(&self, view: &View<'_>) -> Vec<(Key, LogId)> {
+        let answers = self.due.iter().flatten().filter(|_| self.session.going() != 0);
+        let idle = self.wanted.iter().zip(answers).filter(|(wanted, answer)| {
+            let ends = |it: &Answer| {
+                let end = if self.isolation == READ_COMMITTED { it.last_stable } else { it.high_watermark };
+                (wanted.offset >= end && !it.is_elsewhere()).then_some((it.high_watermark, it.log_start))
+            };
+            ends(answer).is_some_and(|told| ends(&self.look(view, wanted, 0, false)) == Some(told))
+        });
+        let key = |wanted: &Wanted| (self.topics[wanted.topic].0.clone(), self.topics[wanted.topic].1, wanted.partition);
+        idle.filter_map(|(wanted, _)| Some((key(wanted), wanted.log_id.ok()?))).collect()
     }
 
     /// The replicas of this broker whose news wakes the request.
@@ -180,13 +202,12 @@ impl FetchJob {
         let mut found = 0;
         let is_new = core::mem::take(&mut self.is_new);
         let mut left = i64::from(self.bytes_max);
-        let mut is_urgent = self.wanted.iter().all(|w| w.log_id.is_err());
+        let mut is_urgent = !self.has_resting && self.wanted.iter().all(|w| w.log_id.is_err());
         for wanted in &self.wanted {
             let answer = self.look(view, wanted, left, found == 0);
-            let is_elsewhere = answer.error.is_some() || answer.diverging.is_some() || answer.preferred.is_some();
             let bytes = answer.records.bytes();
             // Remote records do not get more by waiting. An error of the store waits, or the consumer would ask in a tight loop.
-            is_urgent |= if answer.is_remote { bytes > 0 } else { wanted.log_id.is_ok() && is_elsewhere };
+            is_urgent |= if answer.is_remote { bytes > 0 } else { wanted.log_id.is_ok() && answer.is_elsewhere() };
             found += bytes;
             left -= i64::try_from(bytes).unwrap_or(i64::MAX);
             answers.push(answer);
@@ -462,6 +483,11 @@ fn being_repaired(version: i16) -> ErrorCode {
 impl Answer {
     fn failed(error: ErrorCode, aborted: Option<Vec<AbortedTransactions>>) -> Answer {
         Answer { error: Some(error), high_watermark: -1, last_stable: -1, log_start: -1, aborted, ..Answer::default() }
+    }
+
+    /// Whether the consumer has to ask at another offset or another broker.
+    fn is_elsewhere(&self) -> bool {
+        self.error.is_some() || self.diverging.is_some() || self.preferred.is_some()
     }
 
     fn with_remote(self, found: RemoteRecords, bytes_max: u32, whole_first: bool) -> Answer {

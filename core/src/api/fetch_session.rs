@@ -12,7 +12,13 @@
 //! partition once. Unlike Kafka, Ottla also limits the total number of partitions in all sessions; the field `partitions` holds
 //! that total. Source: KIP-227, Kafka `FetchManager`, `FetchSessionCache`, `IncrementalFetchContext`.
 
+mod resting;
+
+pub(crate) use resting::Circumstances;
+
+use self::resting::{Rest, Resting};
 use crate::controller::TOPIC_NAME_BYTES_MAX;
+use crate::ids::LogId;
 use crate::limits::{DENIED_SESSION_PARTITIONS_MAX, FETCH_SESSION_PARTITIONS_MAX};
 use crate::protocol::messages::fetch::{FetchRequest, FetchResponse, request, response};
 use crate::protocol::{ErrorCode, Text, Uuid};
@@ -61,16 +67,18 @@ impl SessionUse {
 }
 
 /// A partition in a session: the topic's name or id, and the number.
-type Key = (Text, Uuid, i32);
+pub(crate) type Key = (Text, Uuid, i32);
 
 #[derive(Debug)]
 struct Cached {
-    /// Its place in the list.
+    /// Its place in the list, which it keeps while it rests.
     place: u64,
     asked: request::Partitions,
     /// High watermark and log start in the last answer. A high watermark of -1: the next answer must have the partition.
     high_watermark: i64,
     log_start: i64,
+    /// Its log, while it rests.
+    rests_with: Option<LogId>,
 }
 
 #[derive(Debug)]
@@ -81,7 +89,9 @@ struct Session {
     created: Instant,
     used: Instant,
     partitions: SortedMap<Key, Cached>,
+    /// The partitions that do not rest.
     order: SortedMap<u64, Key>,
+    rest: Rest,
     place_next: u64,
 }
 
@@ -94,6 +104,7 @@ pub struct FetchSessions {
     sessions: SortedMap<i32, Session>,
     /// Partitions of all sessions.
     partitions: usize,
+    resting: Resting,
 }
 
 impl FetchSessions {
@@ -101,7 +112,7 @@ impl FetchSessions {
     /// `seed`.
     #[must_use]
     pub fn new(slots_max: usize, seed: u64) -> FetchSessions {
-        FetchSessions { slots_max, seed, given: 0, sessions: SortedMap::new(), partitions: 0 }
+        FetchSessions { slots_max, seed, given: 0, sessions: SortedMap::new(), partitions: 0, resting: Resting::new() }
     }
 
     /// How many there are.
@@ -155,18 +166,23 @@ impl FetchSessions {
         let before = session.partitions.len();
         session.used = now;
         session.epoch = next_epoch(epoch);
+        session.rest.waiting = None;
         for topic in std::mem::take(&mut request.topics) {
             for asked in topic.partitions {
-                session.put((topic.topic.clone(), topic.topic_id, asked.partition), asked);
+                let key = (topic.topic.clone(), topic.topic_id, asked.partition);
+                session.stir(id, &key, &mut self.resting);
+                session.put(key, asked);
             }
         }
         for topic in std::mem::take(&mut request.forgotten_topics_data) {
             for partition in topic.partitions {
-                session.forget(&(topic.topic.clone(), topic.topic_id, partition));
+                let key = (topic.topic.clone(), topic.topic_id, partition);
+                session.stir(id, &key, &mut self.resting);
+                session.forget(&key);
             }
         }
         let (after, epoch) = (session.partitions.len(), session.epoch);
-        request.topics = session.topics();
+        request.topics = grouped(session.order.values(), &session.partitions);
         self.partitions = self.partitions - before + after;
         if after == 0 {
             self.remove(id);
@@ -219,6 +235,7 @@ impl FetchSessions {
             used: now,
             partitions: SortedMap::new(),
             order: SortedMap::new(),
+            rest: Rest::default(),
             place_next: 0,
         };
         for topic in topics {
@@ -272,7 +289,8 @@ impl FetchSessions {
     }
 
     fn remove(&mut self, id: i32) {
-        if let Some(session) = self.sessions.remove(&id) {
+        if let Some(mut session) = self.sessions.remove(&id) {
+            session.stir_all(id, &mut self.resting);
             self.partitions -= session.partitions.len();
         }
     }
@@ -285,9 +303,12 @@ impl FetchSessions {
         assert!(self.sessions.len() <= self.slots_max, "more fetch sessions than slots");
         let sum: usize = self.sessions.values().map(|session| session.partitions.len()).sum();
         assert_eq!(sum, self.partitions, "the partitions of fetch sessions were miscounted");
-        for session in self.sessions.values() {
-            assert_eq!(session.order.len(), session.partitions.len(), "a fetch session lists a partition twice");
-            let is_listed = |(key, cached): (&Key, &Cached)| session.order.get(&cached.place) == Some(key);
+        let listed: usize = self.sessions.values().map(|session| session.order.len()).sum();
+        assert_eq!(listed + self.resting.len(), sum, "a fetch session lists a partition twice");
+        for (id, session) in &self.sessions {
+            let is_listed = |(key, cached): (&Key, &Cached)| {
+                cached.rests_with.map_or(session.order.get(&cached.place), |log_id| self.resting.get(&(log_id, *id))) == Some(key)
+            };
             assert!(session.partitions.iter().all(is_listed), "a fetch session's list and table disagree");
         }
     }
@@ -301,7 +322,8 @@ impl Session {
             return;
         }
         self.order.insert(self.place_next, key.clone());
-        self.partitions.insert(key, Cached { place: self.place_next, asked, high_watermark: -1, log_start: -1 });
+        self.partitions
+            .insert(key, Cached { place: self.place_next, asked, high_watermark: -1, log_start: -1, rests_with: None });
         self.place_next += 1;
     }
 
@@ -309,20 +331,6 @@ impl Session {
         if let Some(cached) = self.partitions.remove(key) {
             self.order.remove(&cached.place);
         }
-    }
-
-    /// All partitions as a request names them, in the order of the list.
-    fn topics(&self) -> Vec<request::Topics> {
-        let mut topics: Vec<request::Topics> = Vec::new();
-        for key in self.order.values() {
-            let (topic, topic_id, _) = key;
-            if topics.last().is_none_or(|last| last.topic != *topic || last.topic_id != *topic_id) {
-                topics.push(request::Topics { topic: topic.clone(), topic_id: *topic_id, partitions: Vec::new() });
-            }
-            let last = topics.last_mut().expect("pushed above");
-            last.partitions.push(self.partitions[key].asked.clone());
-        }
-        topics
     }
 
     /// Keeps the state that the answer has of a partition. `None` if the partition is not in the session.
@@ -351,6 +359,20 @@ impl Session {
         }
         is_news || has_records
     }
+}
+
+/// These partitions as a request names them.
+fn grouped<'a>(keys: impl Iterator<Item = &'a Key>, partitions: &SortedMap<Key, Cached>) -> Vec<request::Topics> {
+    let mut topics: Vec<request::Topics> = Vec::new();
+    for key in keys {
+        let (topic, topic_id, _) = key;
+        if topics.last().is_none_or(|last| last.topic != *topic || last.topic_id != *topic_id) {
+            topics.push(request::Topics { topic: topic.clone(), topic_id: *topic_id, partitions: Vec::new() });
+        }
+        let last = topics.last_mut().expect("pushed above");
+        last.partitions.push(partitions[key].asked.clone());
+    }
+    topics
 }
 
 /// Epochs count from 1 and start again after the largest.

@@ -179,3 +179,55 @@ fn partitions_of_all_sessions_together_have_a_bound() {
     assert_eq!(grown.map(|_| ()), Err(ErrorCode::FetchSessionIdNotFound));
     assert_eq!((sessions.len(), sessions.partitions), (0, FETCH_SESSION_PARTITIONS_MAX - 2), "what grows beyond it is closed");
 }
+
+/// A session at the end of both partitions, which rest. Its next epoch is 2.
+fn rested(rig: &mut Rig) -> i32 {
+    let id = create(rig, &[(0, 6), (1, 1)]).session_id;
+    assert_eq!(told(&waited(rig, &going(id, 1, &[]))), []);
+    id
+}
+
+#[test]
+fn a_request_has_only_the_partitions_with_news() {
+    let mut rig = filled();
+    let id = rested(&mut rig);
+    let number = rig.send(&going(id, 2, &[]), V);
+    assert!(rig.broker.local.partitions.iter().all(|partition| partition.fetchers.is_empty()));
+    rig.ask::<ProduceRequest>(&to("f", -1, &[(1, Some(hello()))]), 9);
+    assert_eq!(told(&rig.answer::<FetchRequest>(number, V).expect("woken")), [(1, 0, true)]);
+    // News between two requests, and records that the consumer has not taken.
+    rig.ask::<ProduceRequest>(&to("f", -1, &[(0, Some(hello()))]), 9);
+    assert_eq!(told(&rig.ask(&going(id, 3, &[]), V)), [(0, 0, true), (1, 0, true)]);
+}
+
+#[test]
+fn a_stirred_partition_counts_towards_min_bytes() {
+    let mut rig = filled();
+    let id = rested(&mut rig);
+    let number = rig.send(&FetchRequest { min_bytes: i32::try_from(hello().len()).unwrap() + 1, ..going(id, 2, &[]) }, V);
+    let answers = [(); 2].map(|()| {
+        rig.ask::<ProduceRequest>(&to("f", -1, &[(1, Some(hello()))]), 9);
+        rig.answer::<FetchRequest>(number, V).map(|answer| told(&answer))
+    });
+    assert_eq!(answers, [None, Some(vec![(1, 0, true)])]);
+}
+
+#[test]
+fn a_resting_partition_can_be_rewound_forgotten_and_deleted() {
+    let mut rig = filled();
+    let id = rested(&mut rig);
+    assert_eq!(told(&rig.ask(&going(id, 2, &[(0, 0)]), V)), [(0, 0, true)]);
+    assert_eq!(told(&waited(&mut rig, &going(id, 3, &[(0, 6)]))), []);
+    let number = rig.send(&forgetting(id, 4, 0), V);
+    rig.ask::<ProduceRequest>(&to("f", -1, &[(0, Some(hello()))]), 9);
+    let deletion = crate::protocol::messages::delete_topics::Request {
+        topic_names: vec!["f".into()],
+        timeout_ms: 1_000,
+        ..Default::default()
+    };
+    rig.ask(&deletion, 4);
+    assert_eq!(
+        told(&rig.answer::<FetchRequest>(number, V).expect("woken")),
+        [(1, ErrorCode::UnknownTopicOrPartition.code(), false)]
+    );
+}

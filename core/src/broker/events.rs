@@ -83,12 +83,14 @@ impl Broker {
                 self.warn_of_compaction(log_id, needed_bytes, free_bytes)
             }
             LogEvent::LogStart(start) => {
+                self.stir_sessions(log_id);
                 if let Some(producers) = self.local.partitions.producers_mut(log_id) {
                     producers.forget_aborted_before(start);
                 }
                 self.look_at_deletions(now, out);
             }
             LogEvent::Truncated(index) => {
+                self.stir_sessions(log_id);
                 if let Some(producers) = self.local.partitions.producers_mut(log_id) {
                     producers.truncate(index);
                 }
@@ -128,6 +130,7 @@ impl Broker {
 
     /// Marks the fetches that wait for this log, so that the round looks at them.
     pub(super) fn wake(&mut self, log_id: LogId) {
+        self.stir_sessions(log_id);
         if let Some(partition) = self.local.partitions.get(log_id) {
             self.woken.extend(partition.fetchers.iter().copied());
             if !partition.shares.is_empty() {

@@ -6,9 +6,11 @@ use super::told::Told;
 use super::work::Work;
 use crate::api::ReplyTo;
 use crate::api::fetch::{DiskRead, FetchJob, Patience};
+use crate::api::fetch_session::Circumstances;
 use crate::api::list_offsets::{ListOffsetsJob, LookupStep};
 use crate::disk::FileName;
 use crate::ids::LogId;
+use crate::mutant::Mutant;
 use crate::output::{Output, Outputs};
 use crate::partition::{Asker, Traffic};
 use crate::protocol::messages::fetch::{FetchRequest, FetchResponse};
@@ -18,6 +20,10 @@ use crate::time::Now;
 
 impl Broker {
     pub(super) fn fetch(&mut self, now: Now, reply: ReplyTo, request: FetchRequest, out: &mut Outputs) {
+        let metadata = self.local.replicas.group(LogId::CONTROLLER).map(|raft| raft.log().settled());
+        let present =
+            Circumstances { metadata, connection: reply.connection, version: reply.version, isolation: request.isolation_level };
+        self.sessions.review(now.monotonic, request.session_id, present);
         let (mut request, session) = match self.sessions.begin(now.monotonic, reply.version, request) {
             Ok(whole) => whole,
             Err(error) => return reply.answer(&FetchResponse { error_code: error.code(), ..Default::default() }, out),
@@ -30,6 +36,8 @@ impl Broker {
         let patience = if wait_ms == 0 { Patience::Over } else { Patience::Left };
         let view = self.local.view_of(now, reply);
         let mut job = FetchJob::new(&view, reply.version, request, session);
+        let session_id = job.session.going();
+        job.has_resting = self.sessions.has_resting(session_id);
         let reads = job.evaluate(&view, patience);
         if job.is_ready() {
             return self.answer_fetch(now, reply, job, out);
@@ -39,7 +47,10 @@ impl Broker {
         let number = self.parking.park(Parked { reply, deadline, work: Work::Fetch(Box::new(job)) });
         match reads {
             Some(reads) => self.read_parts(number, reads, out),
-            None => self.watch(number),
+            None => {
+                self.sessions.wait(session_id, number);
+                self.watch(number);
+            }
         }
     }
 
@@ -68,6 +79,13 @@ impl Broker {
         }
     }
 
+    /// Brings a log back into the requests of the fetch sessions in which it rests.
+    pub(super) fn stir_sessions(&mut self, log_id: LogId) {
+        if self.sessions.rests(log_id) && !self.config.mutant.is(Mutant::SessionMissesCommit) {
+            self.sessions.stir(log_id, |number| _ = self.woken.insert(number));
+        }
+    }
+
     /// Looks again at the fetches whose partitions have news.
     pub(super) fn wake_fetches(&mut self, now: Now, out: &mut Outputs) {
         if self.woken.is_empty() {
@@ -79,14 +97,29 @@ impl Broker {
     }
 
     /// Looks at a request that watches partitions. If the answer of a fetch is due, reads the records and answers.
-    pub(super) fn look_again(&mut self, now: Now, number: u64, patience: Patience, out: &mut Outputs) {
-        let Some(Parked { work: Work::Fetch(job), .. }) = self.parking.get_mut(number) else {
+    pub(super) fn look_again(&mut self, now: Now, number: u64, mut patience: Patience, out: &mut Outputs) {
+        let Some(Parked { work: Work::Fetch(job), reply, .. }) = self.parking.get_mut(number) else {
             return self.look_at_commits(now, number, patience, out);
         };
         if job.is_due() {
             return;
         }
-        let Some(reads) = job.evaluate(&self.local.view(now), patience) else { return };
+        let stirred = self.sessions.take_stirred(&job.session, number);
+        let has_grown = !stirred.is_empty();
+        if has_grown {
+            let known = job.logs().count() + stirred.iter().map(|topic| topic.partitions.len()).sum::<usize>();
+            job.add(&self.local.view_of(now, *reply), stirred);
+            // The consumer should hear at once that a topic or its right is gone.
+            if job.logs().count() < known {
+                patience = Patience::Over;
+            }
+        }
+        let Some(reads) = job.evaluate(&self.local.view(now), patience) else {
+            if has_grown {
+                self.watch(number);
+            }
+            return;
+        };
         for log_id in job.logs() {
             if let Some(partition) = self.local.partitions.get_mut(log_id) {
                 partition.fetchers.remove(&number);
@@ -112,8 +145,11 @@ impl Broker {
             self.charge_fetched(now, reply.connection, bytes_out);
             self.local.partitions.count(log_id, Traffic { bytes_out, fetch_requests: 1, ..Traffic::default() });
         }
+        let idle = job.idle(&self.local.view(now));
         let (whole, session) = job.respond(&self.local.view_by(now, reply.listener));
-        reply.answer(&self.sessions.end(now.monotonic, session, whole), out);
+        let response = self.sessions.end(now.monotonic, session, whole);
+        self.sessions.rest(response.session_id, idle);
+        reply.answer(&response, out);
     }
 
     pub(super) fn list_offsets(
