@@ -218,9 +218,12 @@ lane_ecosystem() {
 lane_bench() {
   name_binary
   python3 tests/lanes/bench.py --rows 1,2,4,24 --no-kafka --seconds 1 --repeats 1 &&
-    python3 tests/lanes/partition_speed.py --rows fetch cold librdkafka keyed-100 ceiling --systems ottla --seconds 1 --repeats 1 --warm-up 0 &&
+    python3 tests/lanes/partition_speed.py --rows fetch cold librdkafka keyed-100 consumed-100 session ceiling --systems ottla --seconds 1 --repeats 1 --warm-up 0 &&
     python3 tests/lanes/share_speed.py --systems ottla --consumers 10 --fetches 200
 }
+
+# 10,000 partitions on brokers with a fifth of a core each need few elections, and stay asleep.
+lane_starved() { need_binary && python3 tests/lanes/starved.py; }
 
 # After many changes, the controller's log is still short, and a broker needs little more memory than in a new cluster.
 lane_start() {

@@ -161,6 +161,8 @@ pub struct Broker {
     /// When to check retention next.
     retention_at: Instant,
     spread_at: Instant,
+    /// When to look at the in-sync replicas of all leaders next.
+    in_sync_at: Instant,
     /// When to tell the other brokers of all leaderships again.
     repeat_at: Instant,
     leader_rebalance_at: Instant,
@@ -232,7 +234,8 @@ impl Broker {
                 self.local.replicas.peer_down(now, peer);
             }
             Input::Disk(done) => {
-                if let Some(ReadDone { token, data }) = self.local.replicas.disk_done(now, done, out) {
+                let awaits_write = |log_id| self.local.partitions.get(log_id).is_some_and(|it| it.acks.awaits_write());
+                if let Some(ReadDone { token, data }) = self.local.replicas.disk_done_for(now, done, &awaits_write, out) {
                     self.read_done(now, token, Told::Read(data), out);
                 }
             }
@@ -288,6 +291,19 @@ impl Broker {
     #[must_use]
     pub fn sleeps(&self) -> u64 {
         self.local.replicas.sleeps()
+    }
+
+    /// The number of all ticks and visits of replicas. The simulator charges time for them.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn effort(&self) -> u64 {
+        self.local.replicas.effort()
+    }
+
+    /// Lets so few replicas count as many, so that a small simulated cluster meets the budgets of a large one.
+    #[doc(hidden)]
+    pub fn set_crowd(&mut self, replicas: usize) {
+        self.local.replicas.set_crowd(replicas);
     }
 
     /// The birth number of the cluster that the data folder belongs to; 0 for an empty folder.

@@ -51,7 +51,8 @@ impl Broker {
         if now.monotonic < self.spread_at {
             return;
         }
-        self.spread_at = now.monotonic.plus_ms(SPREAD_MS);
+        let pause_ms = SPREAD_MS * self.local.replicas.stretch(now);
+        self.spread_at = now.monotonic.plus_ms(pause_ms);
         let has_news = |raft: &&RaftGroup| {
             // Without followers nothing can change.
             raft.is_leader()
@@ -61,10 +62,13 @@ impl Broker {
                         && raft.is_in_sync_as(now, self.settings.replica_lag_time_max_ms, &known.in_sync)
                 })
         };
-        let led: Vec<LogId> = self.local.replicas.watched_groups().filter(has_news).map(RaftGroup::id).collect();
-        for log_id in led {
-            self.observe_leadership(now, log_id);
+        // Each new leader brings this call forward. A look at all replicas for each would slow the other elections down.
+        if now.monotonic >= self.in_sync_at {
+            let led: Vec<LogId> = self.local.replicas.watched_groups().filter(has_news).map(RaftGroup::id).collect();
+            led.into_iter().for_each(|log_id| self.observe_leadership(now, log_id));
+            self.in_sync_at = self.spread_at;
         }
+        self.spread_at = self.spread_at.min(self.in_sync_at);
         let mut news = if self.local.leaders.has_news() { self.local.leaders.take_delta() } else { None };
         if now.monotonic >= self.repeat_at && !self.config.mutant.is(Mutant::LeadersNotRepeated) {
             self.repeat_at = now.monotonic.plus_ms(REPEAT_MS);

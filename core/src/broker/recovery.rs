@@ -179,6 +179,7 @@ impl Recovery {
             compactions,
             retention_at,
             producer_expiry: Default::default(),
+            in_sync_at: now.monotonic,
             spread_at: now.monotonic,
             repeat_at: now.monotonic,
             leader_rebalance_at: now.monotonic.plus_ms(BALANCE_FIRST_MS),

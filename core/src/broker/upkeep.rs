@@ -17,7 +17,7 @@ impl Broker {
         if now.monotonic < self.upkeep_at {
             return;
         }
-        self.upkeep_at = now.monotonic.plus_ms(UPKEEP_MS);
+        self.upkeep_at = now.monotonic.plus_ms(UPKEEP_MS * self.local.replicas.stretch(now));
         self.look_for_controller(now);
         self.tell_folder_rules(out);
         self.spread_offline(now);

@@ -39,6 +39,11 @@ pub struct AckQueue {
 }
 
 impl AckQueue {
+    /// Whether a batch with acks=1 waits.
+    pub(crate) fn awaits_write(&self) -> bool {
+        !self.written.is_empty()
+    }
+
     /// The asker waits until this broker reports the batch as written to its page cache.
     pub fn wait_written(&mut self, appended: Appended) {
         push(&mut self.written, appended);

@@ -96,6 +96,7 @@ pub(crate) struct Round<'a> {
     pub alarms: usize,
     pub cleaner: &'a mut Cleaner,
     pub throttle: &'a mut Throttle,
+    pub pace: &'a mut super::pace::Pace,
     pub events: &'a mut Vec<(LogId, LogEvent)>,
 }
 

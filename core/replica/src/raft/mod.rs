@@ -13,6 +13,7 @@
 //! | `pipeline`, `disk_queue` | the order of a group's disk operations, and which code waits for each |
 //! | `frame`, `outbox`, `intake` | messages between brokers, and how much memory they may take |
 //! | `room` | how much disk space each log has |
+//! | `pace` | the speed of ticks and the budget of elections |
 //! | `sleepers` | which idle groups sleep, and what wakes them |
 //! | `lag`, `quorum` | which followers are in sync, and what DescribeQuorum shows |
 //! | `recovery`, `term_repair` | loads the groups at startup; lowers Raft terms that no election can reach |
@@ -35,6 +36,7 @@ mod message_kind;
 mod node;
 mod on_demand;
 mod outbox;
+mod pace;
 mod pipeline;
 mod quorum;
 mod recall;

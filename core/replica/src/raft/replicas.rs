@@ -4,10 +4,6 @@
 //! The replication engine works in passes (*rounds*). An input only marks its Raft group as having work. [`Replicas::end_round`]
 //! then visits each such group once. It writes the Raft state of all groups with one append, and sends all messages for another
 //! broker together. The engine knows neither topics nor clients.
-//!
-//! Each Raft group gets a timer tick every `tick_ms`. The ticks of different groups are spread over that interval, so that 10,000
-//! groups make no burst. After a pause of the process, a group gets one tick and not many, because messages that arrived during
-//! the pause are still unread.
 
 mod cleaning;
 mod completing;
@@ -22,6 +18,7 @@ mod removing;
 mod room;
 mod sleeping;
 mod throttling;
+mod ticking;
 
 pub use making::NewReplica;
 pub(crate) use offline::Offline;
@@ -37,6 +34,7 @@ use super::group::{Round, Start};
 use super::intake::Intake;
 use super::node::NodeSettings;
 use super::outbox::Outbox;
+use super::pace::Pace;
 use super::recalls::Recalls;
 use super::sleepers::Sleepers;
 use super::tail_budget::TailBudget;
@@ -110,6 +108,7 @@ pub struct Replicas {
     /// How many groups the engine has added.
     added: u64,
     sleepers: Sleepers,
+    pace: Pace,
     offline: SortedMap<LogId, Offline>,
     removing: SortedMap<LogId, Removing>,
     /// Groups that this broker had removed when it took a snapshot of the cluster's state, with the snapshot's last entry. The
@@ -154,6 +153,7 @@ impl Replicas {
             tails: TailBudget::new(config.raft.tail_bytes_max),
             healing: healing::Healing::default(),
             lost_term: None,
+            pace: Pace::new(now.monotonic, &config.raft),
             node_settings: NodeSettings::new(&config),
             config,
             groups: SortedMap::new(),
@@ -337,7 +337,7 @@ impl Replicas {
                     self.members_message(now, from, message.body)
                 }
                 PeerMessage::Other(message) if message.kind == MessageKind::Sleep.number() => {
-                    self.sleep_message(from, message.body)
+                    self.sleep_message(now, from, message.body)
                 }
                 PeerMessage::Other(message) if message.kind == MessageKind::Repair.number() => {
                     self.repair_message(now, from, message.body)
@@ -351,6 +351,9 @@ impl Replicas {
                         self.dropped.unknown_log += 1;
                         continue;
                     };
+                    if group.sleeps_through(&self.config, &message) {
+                        continue;
+                    }
                     group.make_room_for(&self.config, &mut self.disk.room, &mut message);
                     let bytes = message.entries.iter().map(|entry| entry.data.len()).sum();
                     if bytes > 0 && !self.intake.take_in(bytes) {
@@ -416,67 +419,15 @@ impl Replicas {
         }
     }
 
-    /// Gives each group whose phase is due its tick.
-    pub fn tick(&mut self, now: Now) {
-        let phases = self.config.raft.tick_phases;
-        let step_us = (self.config.raft.tick_ms * 1000 / phases).max(1);
-        for _ in 0..phases {
-            if self.next_tick > now.monotonic {
-                break;
-            }
-            self.next_tick = Instant(self.next_tick.0 + step_us);
-            let phase = self.phase;
-            self.phase = (phase + 1) % phases;
-            if phase == 0 {
-                self.tails.adjust();
-                self.tick_sleepers();
-            }
-            self.tick_phase(now, phase);
-        }
-        if self.next_tick <= now.monotonic {
-            self.next_tick = Instant(now.monotonic.0 + step_us);
-        }
-        if let Some(log_id) = self.cleaner.take_due(now.monotonic) {
-            self.touch(log_id);
-        }
-        while let Some((_, log_id)) = self.alarms.first().copied().filter(|(at, _)| *at <= now.monotonic) {
-            self.alarms.pop_first();
-            self.touch(log_id);
-        }
-        self.release_throttled(now);
-        self.tick_recalls(now);
-        self.tick_healing(now);
-        if self.next_lazy <= now.monotonic {
-            self.next_lazy = now.monotonic.plus_ms(LAZY_MS_MAX);
-            if self.meta.has_lazy() {
-                self.meta.hurry();
-            }
-        }
-    }
-
-    fn tick_phase(&mut self, now: Now, phase: u64) {
-        let mut sleepy = Vec::new();
-        for id in self.sleepers.awake.iter().filter(|id| id.0 % self.config.raft.tick_phases == phase) {
-            let group = self.groups.get_mut(id).expect("only groups are awake");
-            if group.is_sleepy(&self.config, now.monotonic) && self.sleepers.hears(&self.config, group) {
-                sleepy.push(*id);
-                continue;
-            }
-            if group.tick(&self.config, now.monotonic) && !group.is_dirty {
-                group.is_dirty = true;
-                self.dirty.push(*id);
-            }
-            group.mark(&mut self.meta, self.config.mutant);
-            self.tails.count(group.limit_tail(self.tails.share()));
-        }
-        sleepy.into_iter().for_each(|log_id| self.put_to_sleep(log_id));
-    }
-
     /// Visits each dirty group once, writes the meta log, and hands out disk operations and frames. The caller handles the
     /// events, which may cause proposals, and calls again until there are no events and [`Replicas::has_work`] is false.
     pub fn end_round(&mut self, now: Now, out: &mut Outputs) -> Vec<(LogId, LogEvent)> {
         let mut events = Vec::new();
+        if !self.sleepers.drowsy.is_empty() {
+            self.settle_drowsy(now);
+        }
         let mut dirty = core::mem::take(&mut self.dirty);
+        self.pace.effort += dirty.len() as u64;
         if self.config.mutant.is(Mutant::HashOrder) {
             hash_order(&mut dirty);
         }
@@ -500,6 +451,7 @@ impl Replicas {
                 alarms: self.alarms.len(),
                 cleaner: &mut self.cleaner,
                 throttle: &mut self.throttle,
+                pace: &mut self.pace,
                 events: &mut events,
             });
             if let Some(at) = group.alarm(now.monotonic) {
@@ -534,6 +486,7 @@ impl Replicas {
     #[must_use]
     pub fn has_work(&self) -> bool {
         !self.dirty.is_empty()
+            || !self.sleepers.drowsy.is_empty()
             || self.meta.wants_flush()
             || !self.outbox.is_empty()
             || self.recalls.has_questions()

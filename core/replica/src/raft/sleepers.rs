@@ -5,12 +5,12 @@
 //! its followers send pulses; older Ottla releases send none. `raft/group/sleep.rs` says when a replica may sleep.
 //!
 //! A sleeping replica wakes, and wakes its leader or its followers, when:
-//! - it has any work, such as a record or a Raft message, or is removed;
+//! - it has any work, such as a record or a Raft message with news, or is removed;
 //! - the connection to the broker of its leader or of a follower breaks, or that broker's pulses stop;
 //! - it has slept for some minutes. So a lost message never leaves a partition without a leader for ever.
 //!
 //! Brokers exchange four messages to let idle partitions sleep. The first byte gives the kind, and all numbers are little-endian:
-//! - 0: the sending broker is alive (a pulse).
+//! - 0: the sending broker is alive (a pulse). A further byte 1 says that it is strained (`raft/pace.rs`); earlier releases ignore it.
 //! - 1: a leader goes to sleep. The log's id, the leader's term and the index of its last entry follow (u64 each).
 //! - 2: wake one replica. The log's id follows (u64).
 //! - 3: wake all replicas whose leader or follower is on the sending broker.
@@ -35,6 +35,7 @@ const WATCHED_MS: u64 = 1_000;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum SleepMessage {
     Pulse,
+    StrainedPulse,
     Sleep(LogId, Term, Index),
     Wake(LogId),
     /// The sender has connected, so its last messages may be lost.
@@ -45,6 +46,7 @@ impl SleepMessage {
     pub(super) fn encode(self) -> Bytes {
         let (kind, numbers): (u8, &[u64]) = match self {
             SleepMessage::Pulse => return Bytes::from_static(&[0]),
+            SleepMessage::StrainedPulse => return Bytes::from_static(&[0, 1]),
             SleepMessage::Sleep(log_id, term, last) => (1, &[log_id.0, term.0, last.0]),
             SleepMessage::Wake(log_id) => (2, &[log_id.0]),
             SleepMessage::WakeAll => (3, &[]),
@@ -57,8 +59,10 @@ impl SleepMessage {
 
     pub(super) fn decode(mut body: Bytes) -> Option<SleepMessage> {
         let kind = body.try_get_u8().ok()?;
+        let is_strained = body.first() == Some(&1);
         let mut number = || body.try_get_u64_le().ok();
         match kind {
+            0 if is_strained => Some(SleepMessage::StrainedPulse),
             0 => Some(SleepMessage::Pulse),
             1 => Some(SleepMessage::Sleep(LogId(number()?), Term(number()?), Index(number()?))),
             2 => Some(SleepMessage::Wake(LogId(number()?))),
@@ -84,6 +88,8 @@ pub(super) struct Sleepers {
     ticks: u64,
     /// The replicas that have gone to sleep in the last [`WATCHED_MS`], each with that tick.
     pub newcomers: SortedMap<LogId, u64>,
+    /// The replicas that may sleep after their visit. A follower has its leader's word: that broker, its term and its last entry.
+    pub drowsy: SortedMap<LogId, Option<(BrokerId, Term, Index)>>,
     /// How often a replica has gone to sleep.
     pub sleeps: u64,
 }
@@ -112,12 +118,19 @@ impl Sleepers {
         group.partners().all(|peer| self.silence(peer).is_some_and(|ticks| ticks < silence_max(config)))
     }
 
+    pub(super) fn send_pulses(&self, config: &ReplicasConfig, is_strained: bool, outbox: &mut Outbox) {
+        if config.raft.idle_ticks != u64::MAX {
+            let pulse = if is_strained { SleepMessage::StrainedPulse } else { SleepMessage::Pulse };
+            pulse.send(self.pulses.keys().copied(), outbox);
+        }
+    }
+
     /// Sends the pulses. Returns the brokers that have just fallen silent.
-    pub(super) fn tick(&mut self, config: &ReplicasConfig, outbox: &mut Outbox) -> Vec<BrokerId> {
+    pub(super) fn tick(&mut self, config: &ReplicasConfig, is_strained: bool, outbox: &mut Outbox) -> Vec<BrokerId> {
         self.ticks += 1;
         self.newcomers.retain(|_, at| (self.ticks - *at) * config.raft.tick_ms <= WATCHED_MS);
-        if config.raft.idle_ticks != u64::MAX && self.ticks.is_multiple_of(config.raft.heartbeat_ticks as u64) {
-            SleepMessage::Pulse.send(self.pulses.keys().copied(), outbox);
+        if self.ticks.is_multiple_of(config.raft.heartbeat_ticks as u64) {
+            self.send_pulses(config, is_strained, outbox);
         }
         self.pulses.keys().copied().filter(|peer| self.silence(*peer) == Some(silence_max(config))).collect()
     }

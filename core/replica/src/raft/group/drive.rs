@@ -3,11 +3,12 @@
 
 use super::{Pending, Proposal, ProposeError, Proposed, RaftGroup, Role};
 use crate::disk::ReadBytes;
-use crate::ids::{BrokerId, DiskId, Index};
+use crate::ids::{BrokerId, DiskId, Index, LogId, Term};
 use crate::log::{MetaLog, MetaRecord, Promises, ReplicaLog, StartCommand, encode_private};
 use crate::mutant::Mutant;
 use crate::raft::ReplicasConfig;
 use crate::raft::copy_message::{CopyMessage, SnapshotName};
+use crate::raft::pace::Pace;
 use crate::random::keyed_below;
 use crate::record::PrivateKind;
 use crate::time::Instant;
@@ -112,7 +113,7 @@ impl RaftGroup {
             return false;
         }
         if kind == MessageType::MsgTimeoutNow {
-            self.handed_in = Some(crate::ids::Term(message.term));
+            self.handed_in = Some(Term(message.term));
         }
         if kind == MessageType::MsgHeartbeat {
             // An honest leader never sends a commit index above what the follower acknowledged. Raft would panic at a higher one.
@@ -194,6 +195,21 @@ impl RaftGroup {
         if mutant.is(Mutant::SeenVoteGranted) && kind == MessageType::MsgRequestVoteResponse {
             message.reject = false;
         }
+    }
+
+    /// Whether the replica may have its tick. One that would begin an election needs a share of the budget. The followers of a new
+    /// log wait for its preferred leader, or it would need a second election later.
+    pub(crate) fn has_turn(&self, pace: &mut Pace) -> bool {
+        let Some(raft) = self.node.unpacked().map(|raw| &raw.raft) else { return true };
+        if raft.leader_id != raft::INVALID_ID || !self.is_open || self.id == LogId::CONTROLLER || self.is_only_voter() {
+            return true;
+        }
+        if self.eager == 0 && self.term() == Term::BIRTH && pace.holds_founders() {
+            return false;
+        }
+        let is_founding = !self.eager.is_multiple_of(2) && self.role() != Role::Candidate;
+        let is_due = is_founding || raft.election_elapsed + 1 >= raft.randomized_election_timeout();
+        !is_due || !self.may_lead() || !self.is_idle_on_disk() || pace.allows_election(is_founding)
     }
 
     /// Handles one raft tick. Returns whether the group needs a visit.

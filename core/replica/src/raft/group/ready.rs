@@ -99,7 +99,7 @@ impl RaftGroup {
             return;
         }
         self.is_open = true;
-        if self.is_only_voter() || self.eager > 0 {
+        if self.is_only_voter() || (self.eager > 0 && (self.id == LogId::CONTROLLER || round.pace.allows_election(true))) {
             self.campaign(round.config);
         }
     }

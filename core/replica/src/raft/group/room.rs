@@ -65,6 +65,11 @@ fn carries_headroom(message: &Message) -> bool {
     kind == MessageType::MsgHeartbeatResponse || kind == MessageType::MsgAppendResponse && !message.reject
 }
 
+/// Whether a message is a follower's answer that rejects nothing, and says that it has space.
+pub(super) fn is_content(message: &Message) -> bool {
+    carries_headroom(message) && !message.reject && !Headroom::decode(message.reject_hint).is_full()
+}
+
 impl RaftGroup {
     /// Whether the log may use the whole disk.
     pub(super) fn ignores_reserve(&self, config: &ReplicasConfig) -> bool {

@@ -8,9 +8,11 @@
 use super::{RaftGroup, Role};
 use crate::ids::{BrokerId, Index, LogId, Term};
 use crate::log::{MetaLog, Promises};
+use crate::mutant::Mutant;
 use crate::raft::ReplicasConfig;
 use crate::time::Instant;
 use raft::ProgressState;
+use raft::eraftpb::Message;
 
 /// Whether a replica sleeps, and since when it is idle.
 #[derive(Debug, Default)]
@@ -21,6 +23,7 @@ pub(super) struct Sleep {
     last: (Index, u64),
     /// Whether the replica became leader without a no-op, and has had no work since.
     is_unused: bool,
+    count: u32,
 }
 
 /// An idle log gets a recovery point after 1/32 of `recovery_point_bytes`.
@@ -38,6 +41,29 @@ impl RaftGroup {
     #[must_use]
     pub fn is_asleep(&self) -> bool {
         self.sleep.until.is_some()
+    }
+
+    /// How often the replica has gone to sleep, for the simulator.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn sleeps(&self) -> u32 {
+        self.sleep.count
+    }
+
+    /// Whether a sleeping leader can drop this message: a follower confirms once more what the leader knew when it went to sleep.
+    /// On a slow broker, the answers to the last heartbeats always come so late.
+    pub(crate) fn sleeps_through(&self, config: &ReplicasConfig, message: &Message) -> bool {
+        self.is_asleep()
+            && !self.is_dirty
+            && self.is_leader()
+            && message.term == self.term().0
+            && super::room::is_content(message)
+            && !config.mutant.is(Mutant::LateAnswerWakes)
+    }
+
+    /// Whether this leader has been idle for long enough, but still needs a visit in this round.
+    pub(crate) fn is_drowsy(&self, config: &ReplicasConfig) -> bool {
+        self.is_dirty && self.ticks - self.sleep.last.1 >= config.raft.idle_ticks && self.is_leader()
     }
 
     /// Whether the replica has packed its Raft state.
@@ -78,7 +104,7 @@ impl RaftGroup {
             && self.is_steady(config, now, config.raft.tick_ms * config.raft.election_ticks as u64)
             && self.partners().all(is_ready)
             // Only its answers say that a full follower has space again.
-&& !self.partners().any(|follower| self.is_full(follower))
+            && !self.partners().any(|follower| self.is_full(follower))
             && self.is_quiet()
     }
 
@@ -108,6 +134,7 @@ impl RaftGroup {
     /// Records that the whole log is durable, and frees the memory that only a busy replica needs.
     pub(crate) fn fall_asleep(&mut self, config: &ReplicasConfig, until: u64, meta: &mut MetaLog) {
         self.sleep.until = Some(until);
+        self.sleep.count = self.sleep.count.wrapping_add(1);
         self.record_mark(meta, config.mutant);
         self.lag.suspend();
         self.log_mut().rest();

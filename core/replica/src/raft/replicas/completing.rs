@@ -16,6 +16,18 @@ const READING_AHEAD_LOGS: usize = 4;
 impl Replicas {
     /// Handles the progress of a disk operation. The host reports all operations here. A failed operation stops the broker.
     pub fn disk_done(&mut self, now: Now, done: DiskDone, out: &mut Outputs) -> Option<ReadDone> {
+        self.disk_done_for(now, done, &|_| true, out)
+    }
+
+    /// The same. A write costs a visit only if `awaits_write` says that a producer with acks=1 waits for that log.
+    #[doc(hidden)]
+    pub fn disk_done_for(
+        &mut self,
+        now: Now,
+        done: DiskDone,
+        awaits_write: &dyn Fn(LogId) -> bool,
+        out: &mut Outputs,
+    ) -> Option<ReadDone> {
         match done.stage {
             DiskStage::Failed(what) => {
                 out.push(Output::Halt(Fatal::Disk(what)));
@@ -26,8 +38,7 @@ impl Replicas {
                     && let Some(group) = self.groups.get_mut(&id)
                 {
                     group.append_written(done.id);
-                    // Only a leader has producers with acks=1.
-                    if group.is_leader() && !core::mem::replace(&mut group.is_dirty, true) {
+                    if group.is_leader() && awaits_write(id) && !core::mem::replace(&mut group.is_dirty, true) {
                         self.dirty.push(id);
                     }
                 }
