@@ -22,6 +22,7 @@ mod life;
 mod links;
 mod looking;
 mod pipes;
+pub(crate) mod processor;
 mod rebuild;
 mod remote;
 mod repairs;
@@ -104,6 +105,8 @@ struct Node {
     tally_inbox: Vec<(ConnectionId, tally::Ask)>,
     is_round_due: bool,
     paused_until: u64,
+    /// The time of its work since it last stood still for that.
+    owed_us: u64,
     aimed: aim::Aimed,
     /// Its disk is nearly full until this time.
     full_until: u64,
@@ -155,6 +158,7 @@ pub(crate) struct Cluster {
     /// For each client, the draw for a bit flip in its next batch with acks=all.
     flip_next: Vec<Option<u64>>,
     is_buggy: bool,
+    pub(crate) processors: processor::Processors,
     pub(crate) aims: aim::Aims,
     pub(crate) repairs: repairs::Repairs,
     /// Answers of the tally that its clients have not taken yet.
@@ -179,6 +183,7 @@ impl Cluster {
                 tally_inbox: Vec::new(),
                 is_round_due: false,
                 paused_until: 0,
+                owed_us: 0,
                 aimed: aim::Aimed::default(),
                 full_until: 0,
                 stop_down_us: None,
@@ -212,6 +217,7 @@ impl Cluster {
             drop_reply: vec![false; shape.clients + 1],
             flip_next: vec![None; shape.clients],
             is_buggy: true,
+            processors: Default::default(),
             aims: aim::Aims::default(),
             repairs: repairs::Repairs::default(),
             tally_replies: Vec::new(),

@@ -84,7 +84,8 @@ impl Hearing {
             broker.log_views().find(|view| view.log_id == log_id).map(|view| view.high_watermark.0)
         };
         let raft = cluster.shape.raft;
-        let heartbeat_us = 1_000 * raft.tick_ms * u64::try_from(raft.heartbeat_ticks).expect("few");
+        let heartbeat_us =
+            1_000 * cluster.processors.stretch_max() * raft.tick_ms * u64::try_from(raft.heartbeat_ticks).expect("few");
         let followers = (0..cluster.shape.brokers).filter(|node| *node != leader && end(*node, cluster).is_some());
         let follower = followers.map(|node| (node, LEADER_US_MAX + 2 * heartbeat_us)).next();
         for (node, late_us_max) in [(leader, LEADER_US_MAX)].into_iter().chain(follower) {

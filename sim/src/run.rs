@@ -21,6 +21,7 @@ mod operator;
 mod quiet;
 pub(crate) mod recorded;
 mod small_disks;
+mod starvation;
 mod verdict;
 
 use self::operator::Operator;
@@ -95,6 +96,7 @@ struct Run {
     awaits_leaders: bool,
     fails_over: bool,
     swaps: bool,
+    starves: bool,
     /// The broker whose disk still has to lose entries after the healing, and the microseconds until it restarts.
     forgetting: Option<(usize, u64)>,
     /// The run ends at this time, even if its checks are not complete.
@@ -208,6 +210,7 @@ impl Run {
     fn new(world: World, plan: &ottla_plan::Plan, &Options { mutant, is_traced }: &Options) -> Result<Run, Error> {
         let repairs = crate::cluster::Repairs::of(plan);
         let store = crate::store::SimStore::of(plan);
+        let processors = crate::cluster::processor::Processors::of(plan);
         let plan = Prepared::new(plan, mutant)?;
         let seed = plan.seed;
         let vacant = |_| Host { actor: None, waiting: Waiting::Done, connections: SortedMap::new(), broken: SortedMap::new() };
@@ -222,6 +225,7 @@ impl Run {
         }
         cluster.repairs = repairs;
         cluster.store = store;
+        cluster.processors = processors;
         cluster.watch.tiers.topics =
             plan.topics.iter().filter(|topic| topic.is_tiered() && !topic.is_frail).map(|topic| topic.name.clone()).collect();
         cluster.watch.fronts.guard(&plan.topics);
@@ -242,6 +246,7 @@ impl Run {
             awaits_leaders: plan.awaits_leaders,
             fails_over: plan.fails_over,
             swaps: plan.swaps,
+            starves: plan.starves,
             forgetting: plan.forgetting,
             until_us: u64::MAX,
             hearing: None,
@@ -305,6 +310,7 @@ impl Run {
                 Happening::Wake { token: HEARING_TOKEN } => {
                     if self.hear() {
                         self.finish();
+                        self.starve();
                         self.fail_over();
                         self.depart();
                         self.swap_batch();

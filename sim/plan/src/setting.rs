@@ -209,6 +209,12 @@ settings! {
         "Remote objects out of a million that are damaged or missing until the healing.";
     MembersRunStreams "members.streams" Flag 0, 0, 1, CALM,
         "Members with the consumer protocol are the threads of a Streams application, in a streams group.";
+    CpuCost "cpu.cost" Number 0, 0, 1_000, FAULT,
+        "A tick or a visit of each replica of a broker takes so many percent of a tick.";
+    CpuCrowd "cpu.crowd" Limit u64::MAX, 1, u64::MAX, CALM,
+        "A broker treats so many replicas as a real one treats 512.";
+    Starves "end.starve" Flag 0, 0, 1, FAULT,
+        "After all other checks, `cpu.cost` applies again. Idle partitions must go to sleep, and stay asleep.";
 }
 
 impl Setting {

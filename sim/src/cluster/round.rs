@@ -78,7 +78,7 @@ impl Cluster {
         if let Some(timeline) = &mut self.trace.timeline {
             timeline.sees(self.now, node, &inputs);
         }
-        let sleeps = broker.sleeps();
+        let (sleeps, effort) = (broker.sleeps(), broker.effort());
         let result = catch(|| {
             for input in inputs.drain(..) {
                 broker.step(now, input, outputs);
@@ -91,6 +91,7 @@ impl Cluster {
             views.look(broker);
         });
         self.counters.sleeps += broker.sleeps() - sleeps;
+        let effort = broker.effort() - effort;
         if let Err(what) = result {
             self.fail(FailureKind::Safety, "panic", format!("An assertion of broker {node} failed: {what}."));
             return;
@@ -113,6 +114,7 @@ impl Cluster {
         if self.nodes[node].broker.is_some() {
             self.arm_timer(node);
         }
+        self.charge(node, effort);
         self.rebuild_sometimes();
         self.compare_groups_sometimes();
     }

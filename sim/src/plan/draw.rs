@@ -108,7 +108,17 @@ fn drill_or_ordinary(seed: u64) -> Plan {
     super::tiered::add_sometimes(&mut plan);
     operations::add_streams(&mut plan);
     operations::add_importer(&mut plan);
+    starve_sometimes(&mut plan);
     plan
+}
+
+/// Lets the brokers of some plans lack CPU time beside their other faults.
+fn starve_sometimes(plan: &mut Plan) {
+    let mut dice = draw(plan.seed, Stream::Swarm, &[295]);
+    if !plan.faults.is_empty() && dice.chance(1, 12) {
+        plan.set(Setting::CpuCost, dice.log_between(5, 60));
+        plan.set(Setting::CpuCrowd, dice.between(4, 16));
+    }
 }
 
 /// The default of `replica.lag.time.max.ms` outlasts all faults of a run, so with it no follower leaves the ISR for its lag.

@@ -9,6 +9,7 @@ mod compacted;
 mod damage;
 mod logs;
 mod members;
+mod processors;
 mod shares;
 mod streams;
 mod tiered;
@@ -20,7 +21,7 @@ use std::fmt::{Arguments, Write};
 
 /// All drills. One more is one more function. A drill is here twice if it reaches its rarest state in few of its runs. Two
 /// drills share a place if each reaches it in most runs.
-const DRILLS: [fn(&mut Drill); 25] = [
+const DRILLS: [fn(&mut Drill); 26] = [
     logs::compactions,
     |drill| match drill.heal_ms % 5 {
         0 => compacted::busy_move(drill),
@@ -51,6 +52,7 @@ const DRILLS: [fn(&mut Drill); 25] = [
     transactions::changing_topics,
     logs::journals,
     streams::moving_tasks,
+    processors::starved_brokers,
 ];
 /// A seed draws one of so many places, about three for each drill. Another number would give most seeds another plan.
 const PLACES: usize = 69;

@@ -94,7 +94,7 @@ impl Run {
     }
 
     /// The partitions that keep a majority without one of their voters.
-    fn partitions_with_spare_voter(&self) -> impl Iterator<Item = LogId> {
+    pub(super) fn partitions_with_spare_voter(&self) -> impl Iterator<Item = LogId> {
         (0..self.cluster.shape.brokers).flat_map(move |node| {
             let replicas = self.cluster.broker(node).into_iter().flat_map(|broker| broker.revised_replicas());
             let led = replicas.map(|(_, raft)| raft).filter(|raft| raft.is_leader() && raft.id() != LogId::CONTROLLER);
@@ -103,7 +103,7 @@ impl Run {
     }
 
     /// The leader of a partition, if all its replicas sleep.
-    fn sleeping_leader(&self, log_id: LogId) -> Option<usize> {
+    pub(super) fn sleeping_leader(&self, log_id: LogId) -> Option<usize> {
         let (leader, _) = self.cluster.watch.latest_leader(log_id)?;
         let members = self.cluster.broker(leader)?.members(log_id)?;
         let sleeps = |node: usize| {
