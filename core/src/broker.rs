@@ -166,6 +166,7 @@ pub struct Broker {
     /// When to tell the other brokers of all leaderships again.
     repeat_at: Instant,
     leader_rebalance_at: Instant,
+    backups_warned_until: Instant,
     /// When to run the next upkeep.
     upkeep_at: Instant,
     full_leaders: full_leaders::FullLeaders,
@@ -427,6 +428,7 @@ impl Broker {
             self.run_share_timers(now, out);
         }
         self.ask_for_group_lag(now, out);
+        self.warn_backups(now);
         self.run_retention(now);
         self.run_compaction(now);
         self.run_upkeep(now, out);

@@ -138,3 +138,21 @@ fn two_replicas_that_differ_are_reported_and_stay_until_the_operator_decides() {
     assert!(cluster.has_own(&swap));
     cluster.finish();
 }
+
+#[test]
+fn a_backup_after_the_repair_inherits_no_foreign_batch() {
+    let mut cluster = Cluster::with_other("swap-backup", 3);
+    let swap = cluster.swap_in("orders", 2);
+    cluster.print("topic delete other");
+    cluster.start_with(0, &[&swap]);
+    lead_from_disk(&mut cluster);
+    let place = cluster.brokers[0].folder.join("place").display().to_string();
+    cluster.print(&format!("backup create --to {place}"));
+    cluster.scrub();
+    cluster.until("the repair is recorded", || cluster.print("config get --all-brokers").contains("backup.read.again.orders-0"));
+    cluster.restart();
+    cluster.print(&format!("backup create --to {place}"));
+    cluster.print(&format!("backup restore --from {place} --topic orders --as again"));
+    cluster.expect("again", 0..RECORDS);
+    cluster.finish();
+}

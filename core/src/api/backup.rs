@@ -28,6 +28,14 @@ const KEY: &str = "ottla.backup";
 /// Marks an upsertion that has a stored credential.
 pub(super) const STORED: i8 = 64;
 
+/// While all brokers have this setting, a backup trusts no earlier copy of the partition. All releases store a setting that they
+/// don't know, unless its name begins with `ottla.`.
+#[doc(hidden)]
+#[must_use]
+pub fn read_again_setting(topic: &str, partition: i32) -> String {
+    format!("backup.read.again.{topic}-{partition}")
+}
+
 /// A request of `ottla backup` to one broker.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]

@@ -1,7 +1,9 @@
 //! The operator's way to damaged files, their repair and the scrubber. `raft/replicas/healing.rs` does the work.
 
 use super::Broker;
-use crate::controller::HEALING_LEVEL;
+use crate::api::backup::read_again_setting;
+use crate::config::{Change, Edit};
+use crate::controller::{ConfigChange, ConfigResource, ConfigTarget, ControllerRequest, HEALING_LEVEL};
 use crate::disk::FileName;
 use crate::error::Fatal;
 use crate::ids::{LogId, Offset};
@@ -9,6 +11,9 @@ use crate::mutant::Mutant;
 use crate::output::{Output, Outputs};
 use crate::raft::{Damage, HealingNews, HealingTotals, ScrubRules};
 use crate::time::Now;
+
+/// Milliseconds between two requests of [`Broker::warn_backups`].
+const WARNING_PAUSE_MS: u64 = 1_000;
 
 impl Broker {
     /// The damage that this broker knows of, by log and file.
@@ -52,6 +57,26 @@ impl Broker {
         } else {
             let listed = self.damage().find(|it| (it.file, it.positions.start) == (file, position));
             Err(listed.and_then(|it| it.refusal).unwrap_or("the broker knows of no damaged records there"))
+        }
+    }
+
+    /// Records in the cluster's metadata that a backup may have copied a foreign batch. It asks again until it sees the record.
+    pub(super) fn warn_backups(&mut self, now: Now) {
+        if now.monotonic < self.backups_warned_until || self.local.replicas.misled_logs().is_empty() {
+            return;
+        }
+        self.backups_warned_until = now.monotonic.plus_ms(WARNING_PAUSE_MS);
+        let (cluster, mut edits) = (self.local.controller.state(), Vec::new());
+        self.local.replicas.misled_logs().retain(|log_id| {
+            let name = cluster.place_of(*log_id).map(|(topic, partition, _)| read_again_setting(&topic.name, partition));
+            let name = name.filter(|name| !cluster.configs(&ConfigResource::AllBrokers).contains_key(name));
+            edits.extend(name.clone().map(|name| (name, Edit::Set("true".to_owned()))));
+            name.is_some()
+        });
+        if !edits.is_empty() {
+            let changes =
+                vec![ConfigChange { target: ConfigTarget::Other(ConfigResource::AllBrokers), change: Change::Edit(edits) }];
+            self.local.controller.submit(now, ControllerRequest::AlterConfigs { changes, validate_only: false }, None);
         }
     }
 

@@ -79,6 +79,8 @@ impl Create {
         }
         let owner = cluster.identified_owner().await?;
         let copier = if self.full { Copier::full(repository).await } else { Copier::incremental(repository).await }?;
+        let chosen = self.topics(cluster).await?;
+        copier.distrust_repaired(cluster, &chosen).await?;
         let (topics, Cut { mut groups, time_ms, .. }) = self.copy_to_a_cut(cluster, &copier).await?;
         keep_topics(&mut groups, |name| topics.binary_search_by(|topic| topic.name.as_str().cmp(name)).is_ok());
         let is_adopting = cluster.topics(&self.selection).await?.values().any(|topic| topic.import().is_some());

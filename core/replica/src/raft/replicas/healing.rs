@@ -80,6 +80,8 @@ pub(super) struct Healing {
     down: SortedSet<BrokerId>,
     /// Replicas that were offline because of damage, until the broker takes them.
     reopened: Vec<LogId>,
+    /// Logs that have had a foreign batch, until the broker has recorded that.
+    misled: SortedSet<LogId>,
     news: Vec<HealingNews>,
     totals: HealingTotals,
     look_at: Instant,
@@ -127,6 +129,12 @@ impl Replicas {
     pub fn damaged_logs(&self) -> impl Iterator<Item = LogId> {
         let repairs = &self.healing.repairs;
         repairs.keys().copied().chain(self.healing.comparing.tied_logs().filter(|log_id| !repairs.contains_key(log_id)))
+    }
+
+    /// The logs that have had a batch of another partition. The caller removes those that it has recorded.
+    #[doc(hidden)]
+    pub fn misled_logs(&mut self) -> &mut SortedSet<LogId> {
+        &mut self.healing.misled
     }
 
     /// Counters of repairs, and the state of the scrubber.

@@ -371,10 +371,12 @@ impl Replicas {
         let is_archived = matches!(place.file, FileName::Archive { .. });
         let is_new = group.log_mut().note_foreign(place.clone(), (!is_archived).then_some(sum));
         if !is_archived {
+            self.healing.misled.insert(log_id);
             // A start that has read the batch has also taken its hash, its time and its producer.
             self.repair_of(log_id).unhashed.insert(place.file);
             self.suspect(place.file, place.positions.clone());
         } else if is_new {
+            self.healing.misled.insert(log_id);
             self.found_other_batches(log_id, place.clone());
         }
     }
