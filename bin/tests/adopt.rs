@@ -277,6 +277,7 @@ fn a_right_that_the_source_has_revoked_does_not_move() {
 
     // The adoption of a further topic leaves the ACLs of the first one to Ottla.
     connect(&target).delete_acls(&of("bob")).unwrap();
+    source.print(&words("topic delete orders"));
     produce(&source, "later", "b\n");
     source.print(&words("acl deny eve --operation read --topic orders"));
     source.print(&words("acl allow dave --operation read --group billing"));
@@ -290,7 +291,7 @@ fn a_right_that_the_source_has_revoked_does_not_move() {
     produce(&source, "last", "c\n");
     drop(follow(&source, &target, 1));
     target.print(&words(&format!("{FINISH} --keep-own-acls --add-all-acls")));
-    assert!(target.print(&words("acl list")).contains("dave"));
+    assert_eq!(["bob", "dave"].map(|user| target.print(&words("acl list")).contains(user)), [false, true]);
 }
 
 #[test]
@@ -337,4 +338,17 @@ fn a_transaction_whose_abort_is_compacted_away_stays_hidden() {
     });
     target.print(&words(&format!("{FINISH} --skip-verify")));
     assert_eq!(committed_records(&target, "orders", 0)[0].2, "kept");
+}
+
+#[test]
+fn a_share_group_gets_its_isolation_level_with_its_offsets() {
+    let (source, target) = (start("adopt-isolation"), start("adopt-isolation-target"));
+    produce(&source, "orders", "a\n");
+    let (group, name) =
+        (ottla_client::Resource { kind: ottla_client::Resource::GROUP, name: "workers".into() }, "share.isolation.level");
+    connect(&source).alter_configs(&group, &[(name, Some("read_committed"))]).unwrap();
+    connect(&source).alter_share_offsets("workers", &[(TopicPartition::new(&"orders".into(), 0), 0)].into()).unwrap();
+    let _following = follow(&source, &target, 1);
+    wait_until("the offsets", || connect(&target).share_offsets("workers").is_ok_and(|offsets| !offsets.is_empty()));
+    assert_eq!(connect(&target).configs(&group, &[name.into()]).unwrap()[0].value.as_deref(), Some("read_committed"));
 }

@@ -23,7 +23,7 @@ pub(super) struct Stage {
     /// The copies whose originals are gone.
     pub stopped: BTreeSet<String>,
     pub open: BTreeSet<String>,
-    /// Whether an open topic has come from the source. Its clients then use Ottla's ACLs.
+    /// Whether an open topic may have come from the source. Its clients then use Ottla's ACLs.
     pub is_later: bool,
 }
 
@@ -39,6 +39,11 @@ pub(super) fn covers(acl: &Acl, topics: &BTreeSet<String>) -> bool {
 }
 
 impl Stage {
+    /// Without those that a cluster makes for itself.
+    pub(super) fn ordinary_open_topics(&self) -> BTreeSet<String> {
+        self.open.iter().filter(|name| !name.starts_with('_')).cloned().collect()
+    }
+
     fn is_only_about_open_topics(&self, acl: &Acl) -> bool {
         covers(acl, &self.open) && !covers(acl, &self.followed)
     }

@@ -22,7 +22,7 @@ pub(super) struct AclChoice {
     /// Where the command asks about an ACL, leave Ottla as it is.
     #[arg(long)]
     keep_own_acls: bool,
-    /// Give Ottla all rights that the source gives, also on topics that are open already.
+    /// Where the command asks about an ACL that only the source has, add it.
     #[arg(long)]
     add_all_acls: bool,
 }
@@ -58,7 +58,10 @@ impl Clusters {
             // This only warns.
             return self.target.during(survey.copies(), async |it| it.add_acls(&shown).await).await.map(|()| Acls::default());
         };
-        let stage = if shown == present { Stage::default() } else { self.stage(survey).await? };
+        let mut stage = if shown == present { Stage::default() } else { self.stage(survey).await? };
+        // The source may have deleted a topic that has moved. Then only its ACLs are a sign of that.
+        let ordinary = stage.ordinary_open_topics();
+        stage.is_later |= !ordinary.is_empty() && shown.iter().any(|acl| covers(acl, &ordinary) || present.contains(acl));
         Ok(Acls { missing: &shown - &present, further: &present - &shown, originals, stage })
     }
 
@@ -84,13 +87,20 @@ impl Clusters {
             return Ok(());
         }
         let Acls { originals: Some(originals), mut missing, further, stage } = self.acls(survey).await? else { return Ok(()) };
-        missing.retain(|acl| stage.of_missing(acl) == Verdict::Follow || (choice.add_all_acls && is_portable(acl)));
+        missing.retain(|acl| match stage.of_missing(acl) {
+            Verdict::Follow => true,
+            Verdict::Ask => choice.add_all_acls && is_portable(acl),
+            Verdict::Leave => false,
+        });
         let mut revoked: Vec<&Acl> =
             further.iter().filter(|acl| stage.of_further(acl, seen.contains(acl)) == Verdict::Follow).collect();
         // In the other order, a user would have more rights for a moment.
         revoked.sort_by_key(|acl| acl.permission == Permission::Deny);
         for acl in missing.iter().filter(|acl| covers(acl, &stage.open)) {
             warn(format!("this ACL of the source also applies to topics that are open in Ottla: {acl}"));
+        }
+        for acl in further.intersection(seen).filter(|acl| stage.of_further(acl, true) == Verdict::Ask) {
+            warn(format!("the source has revoked this ACL, but Ottla keeps it for the topics that have moved: {acl}"));
         }
         // A request that fails may have had its effect.
         seen.extend(originals.iter().cloned());
@@ -128,7 +138,7 @@ impl Acls {
 
     /// The same before the first copy, unless an earlier adoption may have left them.
     pub(super) fn own(&self) -> Option<String> {
-        self.checksum().filter(|_| !self.stage.is_later && self.stage.open.iter().all(|name| name.starts_with('_')))
+        self.checksum().filter(|_| !self.stage.is_later && self.stage.ordinary_open_topics().is_empty())
     }
 
     /// Fails if Ottla lacks an ACL that the command has copied, or if the user has to decide about one. Names the other differences.
@@ -154,7 +164,10 @@ impl Acls {
         let further = self.further.iter().filter(|acl| !are_own && self.stage.of_further(acl, false) == Verdict::Ask);
         let missing = self.missing.iter().filter(|acl| self.stage.of_missing(acl) == Verdict::Ask);
         let lines = further.map(|acl| format!("only Ottla has this ACL: {acl}")).chain(missing.map(|acl| {
-            format!("only the source has this ACL: {acl}{}", if is_portable(acl) { "" } else { "; its host is no IP address" })
+            format!(
+                "only the source has this ACL: {acl}{}",
+                if is_portable(acl) { "" } else { "; its host is no IP address, so it can't come along" }
+            )
         }));
         let lines: Vec<String> = lines.collect();
         if lines.is_empty() {

@@ -219,6 +219,7 @@ impl Finish {
             warn(format!("group {id} is in use in Ottla, so its offsets lack the metadata of the source"));
         }
         target().open_as_they_are(&Vec::from_iter(copies.values())).await?;
+        warn("without the source, no ACLs are compared, and no quotas or settings of groups come along; check them".to_owned());
         say!("{} topics are open for producers.", copies.len());
         Ok(())
     }
