@@ -101,14 +101,8 @@ impl<H: Host, M: Machine> Node<H, M> {
         while let Some(fact) = next {
             match fact {
                 Fact::Input(input) => self.take_in(now, input),
-                Fact::Inputs(inputs) => {
-                    taken += inputs.len().saturating_sub(1);
-                    inputs.into_iter().for_each(|input| self.take_in(now, input));
-                }
-                Fact::Durable(ids) => {
-                    taken += ids.len().saturating_sub(1);
-                    ids.into_iter().for_each(|id| self.take_in(now, crate::inbox::durable(id)));
-                }
+                Fact::Inputs(inputs) => taken += self.take_all(now, inputs.into_iter()),
+                Fact::Durable(ids) => taken += self.take_all(now, ids.into_iter().map(crate::inbox::durable)),
                 Fact::Look(sender) => self.watch.looks.push(sender),
                 Fact::Scrape(look) => self.scrape(now, look),
                 Fact::Acls(known, reader) => self.show_acls(known, reader),

@@ -6,6 +6,13 @@ use ottla_core::input::Input;
 use ottla_core::time::Now;
 
 impl<H: Host, M: Machine> Node<H, M> {
+    /// Takes the inputs of one entry of the inbox. Returns how many it has beyond the first.
+    pub(super) fn take_all(&mut self, now: Now, inputs: impl ExactSizeIterator<Item = Input>) -> usize {
+        let further = inputs.len().saturating_sub(1);
+        inputs.for_each(|input| self.take_in(now, input));
+        further
+    }
+
     #[inline(always)]
     pub(super) fn take_in(&mut self, now: Now, mut input: Input) {
         if let Input::Peer { from, frame } = &input {
