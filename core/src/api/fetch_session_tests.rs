@@ -193,6 +193,7 @@ fn a_request_has_only_the_partitions_with_news() {
     let id = rested(&mut rig);
     let number = rig.send(&going(id, 2, &[]), V);
     assert!(rig.broker.local.partitions.iter().all(|partition| partition.fetchers.is_empty()));
+    assert_eq!(rig.ask(&going(id, 77, &[]), V - 1).error_code, ErrorCode::InvalidFetchSessionEpoch.code());
     rig.ask::<ProduceRequest>(&to("f", -1, &[(1, Some(hello()))]), 9);
     assert_eq!(told(&rig.answer::<FetchRequest>(number, V).expect("woken")), [(1, 0, true)]);
     // News between two requests, and records that the consumer has not taken.
@@ -229,5 +230,43 @@ fn a_resting_partition_can_be_rewound_forgotten_and_deleted() {
     assert_eq!(
         told(&rig.answer::<FetchRequest>(number, V).expect("woken")),
         [(1, ErrorCode::UnknownTopicOrPartition.code(), false)]
+    );
+}
+
+#[test]
+fn a_resting_partition_tells_its_new_start() {
+    use crate::protocol::messages::delete_records::{Request, request};
+    let mut rig = filled();
+    let id = rested(&mut rig);
+    let topics =
+        vec![request::Topics { name: "f".into(), partitions: vec![request::Partitions { partition_index: 0, offset: 4 }] }];
+    rig.ask(&Request { topics, timeout_ms: 1_000 }, 2);
+    assert_eq!(waited(&mut rig, &going(id, 2, &[])).responses[0].partitions[0].log_start_offset, 4);
+}
+
+#[test]
+fn a_stirred_partition_passes_the_acls_again() {
+    use crate::protocol::messages::create_acls::{Request, request::Creations};
+    use crate::security::{Operation, PatternType, Permission, ResourceType, SecuritySettings};
+    let mut rig =
+        Rig::with_security(&[], SecuritySettings { has_authorizer: true, allows_without_acl: true, ..Default::default() });
+    rig.topic("f", 1, &[]);
+    let id = create(&mut rig, &[(0, 0)]).session_id;
+    waited(&mut rig, &going(id, 1, &[]));
+    let number = rig.send(&going(id, 2, &[]), V);
+    let only_writes = Creations {
+        resource_type: ResourceType::Topic as i8,
+        resource_name: "f".into(),
+        resource_pattern_type: PatternType::Literal as i8,
+        principal: "User:*".into(),
+        host: "*".into(),
+        operation: Operation::Write as i8,
+        permission_type: Permission::Allow as i8,
+    };
+    rig.ask(&Request { creations: vec![only_writes] }, 2);
+    rig.ask::<ProduceRequest>(&to("f", -1, &[(0, Some(hello()))]), 9);
+    assert_eq!(
+        told(&rig.answer::<FetchRequest>(number, V).expect("woken")),
+        [(0, ErrorCode::TopicAuthorizationFailed.code(), false)]
     );
 }

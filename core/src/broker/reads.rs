@@ -23,7 +23,7 @@ impl Broker {
         let metadata = self.local.replicas.group(LogId::CONTROLLER).map(|raft| raft.log().settled());
         let present =
             Circumstances { metadata, connection: reply.connection, version: reply.version, isolation: request.isolation_level };
-        self.sessions.review(now.monotonic, request.session_id, present);
+        self.sessions.review(now.monotonic, request.session_id, request.session_epoch, present);
         let (mut request, session) = match self.sessions.begin(now.monotonic, reply.version, request) {
             Ok(whole) => whole,
             Err(error) => return reply.answer(&FetchResponse { error_code: error.code(), ..Default::default() }, out),

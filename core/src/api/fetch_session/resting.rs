@@ -5,7 +5,7 @@
 //!
 //! Invariant: a partition is either in its session's `order`, or rests and has an entry in `FetchSessions::resting`.
 
-use super::{FetchSessions, Key, Session, SessionUse, grouped};
+use super::{BY_ID_FROM, FetchSessions, Key, Session, SessionUse, grouped};
 use crate::ids::{ConnectionId, Index, LogId, Offset};
 use crate::protocol::messages::fetch::request;
 use crate::sorted::SortedMap;
@@ -59,8 +59,10 @@ impl Session {
 
 impl FetchSessions {
     /// Stirs all partitions of a session if their answers may have changed. Call it before [`FetchSessions::begin`].
-    pub(crate) fn review(&mut self, now: Instant, id: i32, present: Circumstances) {
-        let Some(session) = self.sessions.get_mut(&id) else { return };
+    pub(crate) fn review(&mut self, now: Instant, id: i32, epoch: i32, present: Circumstances) {
+        // A request that is refused must leave a waiting one alone.
+        let continues = |it: &&mut Session| it.epoch == epoch && it.is_by_id == (present.version >= BY_ID_FROM);
+        let Some(session) = self.sessions.get_mut(&id).filter(continues) else { return };
         if session.rest.since.is_none_or(|(since, then)| then != present || since.plus_ms(REST_MS_MAX) <= now) {
             session.rest.since = Some((now, present));
             session.stir_all(id, &mut self.resting);
