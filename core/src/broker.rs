@@ -167,6 +167,7 @@ pub struct Broker {
     repeat_at: Instant,
     leader_rebalance_at: Instant,
     backups_warned_until: Instant,
+    strain_told_until: Instant,
     /// When to run the next upkeep.
     upkeep_at: Instant,
     full_leaders: full_leaders::FullLeaders,

@@ -180,6 +180,7 @@ impl Recovery {
             retention_at,
             producer_expiry: Default::default(),
             backups_warned_until: now.monotonic,
+            strain_told_until: now.monotonic,
             in_sync_at: now.monotonic,
             spread_at: now.monotonic,
             repeat_at: now.monotonic,

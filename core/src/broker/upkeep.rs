@@ -10,6 +10,8 @@ use crate::time::Now;
 
 /// Milliseconds between two runs.
 const UPKEEP_MS: u64 = 100;
+/// Milliseconds between two warnings of a strain.
+const STRAIN_WARNING_MS: u64 = 60_000;
 
 impl Broker {
     /// Runs the upkeep, if it is time.
@@ -18,6 +20,7 @@ impl Broker {
             return;
         }
         self.upkeep_at = now.monotonic.plus_ms(UPKEEP_MS * self.local.replicas.stretch(now));
+        self.tell_of_strain(now);
         self.look_for_controller(now);
         self.tell_folder_rules(out);
         self.spread_offline(now);
@@ -36,6 +39,14 @@ impl Broker {
         self.run_balancer(now);
         self.grow_internal_topics(now);
         self.look_at_voters(now, requests);
+    }
+
+    fn tell_of_strain(&mut self, now: Now) {
+        if self.strain_told_until <= now.monotonic && self.local.replicas.stretch(now) > 1 {
+            self.strain_told_until = now.monotonic.plus_ms(STRAIN_WARNING_MS);
+            self.notices
+                .warn("a broker lacks CPU time, so all send fewer heartbeats, and replace a hanging one later".to_owned());
+        }
     }
 
     /// Forgets idle producers, if it is time.

@@ -1,8 +1,8 @@
 //! [`Pace`]: keeps a broker that lacks CPU time from making more work for itself.
 //!
-//! - Only so many replicas begin an election in one phase of a tick. The others wait for their turn.
+//! - Only so many replicas without a leader begin an election in one phase of a tick. The others wait for their turn.
 //! - A broker with many replicas whose ticks come late is *strained*, and says so in its pulses. Then all brokers *stretch* their ticks,
-//!   so heartbeats cost less, and late ones depose no leader. A broker that has not heard of the strain still gets heartbeats in time.
+//!   so heartbeats cost less, and late ones depose no leader. None does so beside an earlier release, whose timeouts stay short.
 //!
 //! Both change only the timing of Raft. Source: `core/decisions/2026-12-31-a-strained-cluster-ticks-slowly.md`.
 
@@ -15,8 +15,10 @@ const CROWD: usize = 512;
 /// The budget of elections fills in so many phases.
 const REFILL_PHASES: usize = 8;
 const STRETCH_MAX: usize = 3;
-/// A broker is strained if it has lost half of so many ticks.
-const WINDOW_TICKS: u64 = 10;
+/// A broker is strained if it has been late for so many ticks longer than it has been on time.
+const LOST_TICKS: u64 = 5;
+/// One pause counts as at most so many ticks, so it alone is no strain.
+const PAUSE_TICKS_MAX: u64 = 2;
 /// A strain lasts for so many ordinary ticks after its last sign.
 const STRAIN_TICKS: u64 = 50;
 
@@ -27,11 +29,13 @@ pub(crate) struct Pace {
     tick_ms: u64,
     stretch: u64,
     crowd: usize,
-    /// The start of the window, and the microseconds by which its ticks have come late.
+    /// The last tick, and the microseconds for which the broker has been late more than on time.
     lost: (Instant, u64),
     strained_until: Instant,
     /// The same for the other brokers.
     others_strained_until: Instant,
+    /// Until then, a broker of an earlier release counts as present.
+    rigid_until: Instant,
     elections_left: usize,
     /// For so many phases more, the preferred leaders of new logs count as waiting.
     founders_wait: u64,
@@ -51,6 +55,7 @@ impl Pace {
             lost: (now, 0),
             strained_until: now,
             others_strained_until: now,
+            rigid_until: now,
             elections_left: CROWD,
             founders_wait: 0,
             phases: raft.tick_phases,
@@ -65,12 +70,10 @@ impl Pace {
 
     /// Notes a tick that was due earlier. Returns whether that begins a strain.
     pub(super) fn note_tick(&mut self, now: Instant, due: Instant, replicas: usize) -> bool {
-        let (window_us, was_strained) = (1_000 * WINDOW_TICKS * self.tick_ms, self.is_strained(now));
-        if now.since_us(self.lost.0) > window_us {
-            self.lost = (now, 0);
-        }
-        self.lost.1 += now.since_us(due);
-        if 2 * self.lost.1 > window_us && replicas >= self.crowd {
+        let (tick_us, was_strained) = (1_000 * self.tick_ms, self.is_strained(now));
+        let lost_us = (self.lost.1 + now.since_us(due).min(PAUSE_TICKS_MAX * tick_us)).saturating_sub(due.since_us(self.lost.0));
+        self.lost = (now, lost_us.min(LOST_TICKS * tick_us));
+        if lost_us > LOST_TICKS * tick_us && replicas >= self.crowd {
             self.strained_until = now.plus_ms(STRAIN_TICKS * self.tick_ms);
         }
         !was_strained && self.is_strained(now)
@@ -80,13 +83,19 @@ impl Pace {
         now < self.strained_until
     }
 
-    pub(super) fn note_strained_peer(&mut self, now: Instant) {
-        self.others_strained_until = now.plus_ms(STRAIN_TICKS * self.tick_ms);
+    /// A pulse of an earlier release does not say whether its broker is strained.
+    pub(super) fn note_pulse(&mut self, now: Instant, is_strained: Option<bool>) {
+        let until = now.plus_ms(STRAIN_TICKS * self.tick_ms);
+        match is_strained {
+            Some(true) => self.others_strained_until = until,
+            Some(false) => {}
+            None => self.rigid_until = until,
+        }
     }
 
     /// The factor by which ticks and periodic looks at all replicas take longer now.
     pub(super) fn stretch(&self, now: Instant) -> u64 {
-        if now < self.strained_until.max(self.others_strained_until) { self.stretch } else { 1 }
+        if (self.rigid_until..self.strained_until.max(self.others_strained_until)).contains(&now) { self.stretch } else { 1 }
     }
 
     pub(super) fn tick_ms(&self, now: Instant) -> u64 {
@@ -135,8 +144,16 @@ mod tests {
     #[test]
     fn the_strain_of_a_peer_is_shared_but_not_passed_on() {
         let mut pace = Pace::new(at(0), &RaftSettings::default());
-        pace.note_strained_peer(at(0));
+        pace.note_pulse(at(0), Some(true));
         assert_eq!((pace.tick_ms(at(1)), pace.is_strained(at(1)), pace.tick_ms(at(5_000))), (300, false, 100));
+        pace.note_pulse(at(1), None);
+        assert_eq!(pace.tick_ms(at(2)), 100, "an earlier release would take slow heartbeats for none");
+    }
+
+    #[test]
+    fn one_long_pause_is_no_strain() {
+        let mut pace = Pace::new(at(0), &RaftSettings::default());
+        assert_eq!([1, 2, 3].map(|tick| pace.note_tick(at(2_000 * tick), at(2_000 * tick - 1_980), CROWD)), [false, false, true]);
     }
 
     #[test]

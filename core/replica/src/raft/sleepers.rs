@@ -10,7 +10,7 @@
 //! - it has slept for some minutes. So a lost message never leaves a partition without a leader for ever.
 //!
 //! Brokers exchange four messages to let idle partitions sleep. The first byte gives the kind, and all numbers are little-endian:
-//! - 0: the sending broker is alive (a pulse). A further byte 1 says that it is strained (`raft/pace.rs`); earlier releases ignore it.
+//! - 0: the sending broker is alive (a pulse). A further byte says whether it is strained (`raft/pace.rs`); earlier releases lack it.
 //! - 1: a leader goes to sleep. The log's id, the leader's term and the index of its last entry follow (u64 each).
 //! - 2: wake one replica. The log's id follows (u64).
 //! - 3: wake all replicas whose leader or follower is on the sending broker.
@@ -34,8 +34,8 @@ const WATCHED_MS: u64 = 1_000;
 /// A message between brokers about sleep.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum SleepMessage {
-    Pulse,
-    StrainedPulse,
+    /// With whether the sender is strained.
+    Pulse(Option<bool>),
     Sleep(LogId, Term, Index),
     Wake(LogId),
     /// The sender has connected, so its last messages may be lost.
@@ -45,8 +45,9 @@ pub(super) enum SleepMessage {
 impl SleepMessage {
     pub(super) fn encode(self) -> Bytes {
         let (kind, numbers): (u8, &[u64]) = match self {
-            SleepMessage::Pulse => return Bytes::from_static(&[0]),
-            SleepMessage::StrainedPulse => return Bytes::from_static(&[0, 1]),
+            SleepMessage::Pulse(None) => return Bytes::from_static(&[0]),
+            SleepMessage::Pulse(Some(false)) => return Bytes::from_static(&[0, 0]),
+            SleepMessage::Pulse(Some(true)) => return Bytes::from_static(&[0, 1]),
             SleepMessage::Sleep(log_id, term, last) => (1, &[log_id.0, term.0, last.0]),
             SleepMessage::Wake(log_id) => (2, &[log_id.0]),
             SleepMessage::WakeAll => (3, &[]),
@@ -59,11 +60,10 @@ impl SleepMessage {
 
     pub(super) fn decode(mut body: Bytes) -> Option<SleepMessage> {
         let kind = body.try_get_u8().ok()?;
-        let is_strained = body.first() == Some(&1);
+        let is_strained = body.first().map(|byte| *byte == 1);
         let mut number = || body.try_get_u64_le().ok();
         match kind {
-            0 if is_strained => Some(SleepMessage::StrainedPulse),
-            0 => Some(SleepMessage::Pulse),
+            0 => Some(SleepMessage::Pulse(is_strained)),
             1 => Some(SleepMessage::Sleep(LogId(number()?), Term(number()?), Index(number()?))),
             2 => Some(SleepMessage::Wake(LogId(number()?))),
             3 => Some(SleepMessage::WakeAll),
@@ -120,8 +120,7 @@ impl Sleepers {
 
     pub(super) fn send_pulses(&self, config: &ReplicasConfig, is_strained: bool, outbox: &mut Outbox) {
         if config.raft.idle_ticks != u64::MAX {
-            let pulse = if is_strained { SleepMessage::StrainedPulse } else { SleepMessage::Pulse };
-            pulse.send(self.pulses.keys().copied(), outbox);
+            SleepMessage::Pulse(Some(is_strained)).send(self.pulses.keys().copied(), outbox);
         }
     }
 

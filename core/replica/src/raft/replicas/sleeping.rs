@@ -100,10 +100,9 @@ impl Replicas {
     pub(super) fn sleep_message(&mut self, now: Now, from: BrokerId, body: Bytes) {
         match SleepMessage::decode(body) {
             None => self.dropped.frames += 1,
-            Some(SleepMessage::Pulse) => self.sleepers.pulse(from),
-            Some(SleepMessage::StrainedPulse) => {
+            Some(SleepMessage::Pulse(is_strained)) => {
                 self.sleepers.pulse(from);
-                self.pace.note_strained_peer(now.monotonic);
+                self.pace.note_pulse(now.monotonic, is_strained);
             }
             Some(SleepMessage::Wake(log_id)) if self.group(log_id).is_some_and(RaftGroup::is_asleep) => {
                 self.sleepers.drowsy.remove(&log_id);

@@ -180,7 +180,7 @@ fn messages_about_sleep_keep_their_bytes() {
     let sleep = [&[1][..], &[7, 0, 0, 0, 0, 0, 0, 0], &[3, 0, 0, 0, 0, 0, 0, 0], &[2, 1, 0, 0, 0, 0, 0, 0]].concat();
     let wake = vec![2, 7, 0, 0, 0, 0, 0, 0, 0];
     for (message, bytes) in [
-        (SleepMessage::Pulse, vec![0]),
+        (SleepMessage::Pulse(None), vec![0]),
         (SleepMessage::WakeAll, vec![3]),
         (SleepMessage::Sleep(GROUP, term, last), sleep),
         (SleepMessage::Wake(GROUP), wake),
@@ -250,4 +250,12 @@ fn a_follower_stays_awake_until_its_new_term_is_durable() {
     assert!(!may_sleep(&alone));
     alone.complete_disk();
     assert!(may_sleep(&alone));
+}
+
+#[test]
+fn a_pulse_tells_of_a_strain_in_a_further_byte() {
+    for is_strained in [false, true] {
+        let pulse = SleepMessage::Pulse(Some(is_strained));
+        assert_eq!((pulse.encode().to_vec(), SleepMessage::decode(pulse.encode())), (vec![0, is_strained.into()], Some(pulse)));
+    }
 }
