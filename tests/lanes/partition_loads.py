@@ -1,8 +1,11 @@
 """The measurements of `partition_speed.py`. Each runs one load on one system, and returns its figures by name."""
+import collections
 import concurrent.futures
 import contextlib
 import dataclasses
 import os
+import re
+import struct
 import subprocess
 import tempfile
 import time
@@ -15,7 +18,7 @@ from brokers import Cluster, LaneFailed, with_parent
 from kafkatools import Tools
 from machine_speed import STEADY, evict
 from scale import create
-from wire import Connection
+from wire import Connection, framed, produce_request
 
 Figures = dict[str, float]
 
@@ -23,7 +26,14 @@ SPREAD = "--all-partitions --acks all --connections 4 --in-flight 5 "
 LARGE = SPREAD + "--record-bytes 1024 --batch-bytes 16384"
 KEYED = SPREAD + "--record-bytes 100 --batch-bytes 800 --vary-batches --keys 1000000 --batches 16"
 SINGLE = SPREAD + "--record-bytes 100 --batch-bytes 100"
-REQUEST_BYTES = {LARGE: 16_600, KEYED: 9_700, SINGLE: 170}
+DEEP = LARGE.replace("--in-flight 5", "--in-flight 64")
+KEYED_DEEP = KEYED.replace("--in-flight 5", "--in-flight 64")
+# 32 MiB are in flight.
+HEAVY = DEEP + " --batches 8"
+MILLIONS = SPREAD + "--record-bytes 100 --batch-bytes 131072 --batches 4"
+CROWD = SINGLE.replace("--connections 4 --in-flight 5", "--connections 500 --in-flight 1")
+REQUEST_BYTES = {LARGE: 16_600, KEYED: 9_700, SINGLE: 170, DEEP: 16_600, KEYED_DEEP: 9_700, HEAVY: 132_800, MILLIONS: 580_000, CROWD: 170}
+SESSION_FETCHES = 1_000
 # A run ends early after so many bytes on all replicas together. A topic that has more than KEPT_BYTES_MAX is emptied before the next run.
 RUN_BYTES_MAX = 8_000_000_000
 KEPT_BYTES_MAX = 1_500_000_000
@@ -122,8 +132,23 @@ def bounded(topic: Topic, load: str) -> str:
     return f"{load} --requests {RUN_BYTES_MAX // REQUEST_BYTES[load] // topic.replicas}"
 
 
+def expected_bytes(load: str, seconds: int) -> float:
+    return seconds * (8e8 if REQUEST_BYTES[load] >= REQUEST_BYTES[LARGE] else 2e8)
+
+
+def thread_seconds(cluster: Cluster) -> dict[str, float]:
+    """The CPU time of the brokers' threads so far, by their names without numbers. Ottla's main thread is the deciding one."""
+    times: dict[str, float] = collections.defaultdict(float)
+    for pid in (broker.process.pid for broker in cluster.brokers):
+        for task in Path(f"/proc/{pid}/task").iterdir():
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+                name = "deciding" if task.name == str(pid) else (task / "comm").read_text().rstrip("\n-0123456789")
+                times[name] += int((task / "schedstat").read_text().split()[0]) / 1e9
+    return times
+
+
 def produce(load: str, topic: Topic, seconds: int) -> Figures:
-    topic.prepare(seconds * (8e8 if load == LARGE else 2e8))
+    topic.prepare(expected_bytes(load, seconds))
     records, before = topic.records(), device_bytes(topic.cluster.folder)
     row = topic.bench("produce", bounded(topic, load), seconds)
     ended = time.monotonic()
@@ -133,16 +158,17 @@ def produce(load: str, topic: Topic, seconds: int) -> Figures:
     os.sync()
     after = device_bytes(topic.cluster.folder)
     rate, took = figure(row, "MB/s"), (topic.records() - records) / figure(row, "records/s")
-    figures = {"MB/s": rate, "MB/s with write-back": rate * took / (took + write_back)}
+    figures = {"1,000 records/s": figure(row, "records/s") / 1000} if load == MILLIONS else {}
+    figures |= {"MB/s": rate, "p99 ms": figure(row, "p99_us") / 1000, "MB/s with write-back": rate * took / (took + write_back)}
     if before is not None and after is not None:
         figures["disk bytes / byte"] = (after - before) / (rate * 1e6 * took * topic.replicas)
     return figures
 
 
-def beside_group(topic: Topic, records: int, send: Callable[[], None]) -> Figures:
+def beside_group(topic: Topic, records: int, send: Callable[[], Figures], run_bytes: float = 0) -> Figures:
     """Times a producer while a new group of librdkafka reads. The consumer prints one byte for each record."""
     topic.empty()
-    topic.prepare(records * 120 * topic.replicas)
+    topic.prepare(run_bytes or records * 120 * topic.replicas)
     # These records fill the buffer of the consumer's output, which shows that the group reads.
     topic.bench("produce", "--record-bytes 1 --batch-bytes 5000 --requests 1", PATIENCE_SECONDS)
     before = topic.records()
@@ -151,23 +177,25 @@ def beside_group(topic: Topic, records: int, send: Callable[[], None]) -> Figure
         try:
             wait_until("the group to read", lambda: out.tell() > 0)
             begun, first = time.monotonic(), out.tell()
-            send()
+            figures = send()
             took, read = time.monotonic() - begun, out.tell() - first
         finally:
             consumer.kill()
-    if topic.records() - before < records:
+    written = topic.records() - before
+    if written < records:
         raise LaneFailed("the producer has not delivered all records")
-    return {"1,000 records/s": records / took / 1000, "1,000 records/s to the group": read / took / 1000}
+    return {"1,000 records/s": written / took / 1000, **figures, "1,000 records/s to the group": read / took / 1000}
 
 
 def java(tools: Tools, topic: Topic, seconds: int) -> Figures:
     records = CLIENT_RECORDS * seconds // topic.replicas
     words = f"--topic {topic.name} --num-records {records} --record-size 100 --throughput -1 --bootstrap-server {topic.cluster.bootstrap}"
 
-    def send() -> None:
+    def send() -> Figures:
         status, out, errors = tools.call("ProducerPerformance", words.split())
         if status != "0":
             raise LaneFailed(f"kafka-producer-perf-test ended with {status}: {(out + errors)[-500:]}")
+        return {"p99 ms": float(ms) for ms in re.findall(r"(\d+) ms 99th", out)}
 
     return beside_group(topic, records, send)
 
@@ -179,11 +207,42 @@ def librdkafka(topic: Topic, seconds: int) -> Figures:
         file.writelines([lines] * (records // 10_000))
         file.flush()
 
-        def send() -> None:
+        def send() -> Figures:
             words = ["kcat", "-b", topic.cluster.bootstrap, "-P", "-t", topic.name, "-K", ":", "-l", file.name]
             subprocess.run(words, check=True, timeout=seconds + PATIENCE_SECONDS)
+            return {}
 
         return beside_group(topic, records, send)
+
+
+def consumed(topic: Topic, seconds: int) -> Figures:
+    def send() -> Figures:
+        return {"p99 ms": figure(topic.bench("produce", bounded(topic, LARGE), seconds), "p99_us") / 1000}
+
+    return beside_group(topic, 1, send, expected_bytes(LARGE, seconds))
+
+
+def session_fetch(topic: Topic, session: tuple[int, int], offsets: dict[int, int]) -> bytes:
+    """A Fetch of version 7, with the id and the epoch of its session."""
+    partitions = b"".join(struct.pack(">iqqi", partition, offset, -1, 1 << 20) for partition, offset in offsets.items())
+    named = struct.pack(">ih", 1, len(topic.name)) + topic.name.encode() + struct.pack(">i", len(offsets)) + partitions
+    return bytes(framed(1, 7, struct.pack(">iiiibii", -1, 500, 1, 1 << 20, 0, *session) + named + bytes(4)))
+
+
+def idle_session(topic: Topic, _: int) -> Figures:
+    """The broker's CPU time for one record and its fetch, in a session whose other partitions are idle."""
+    figures, record = {}, produce_request(topic.name, -1, b"news")
+    for count in (10, topic.partitions):
+        ends = {partition: end for partition, end in topic.ends().items() if partition < count}
+        with Connection(topic.cluster.brokers[0]) as connection:
+            session = struct.unpack_from(">i", connection.ask(session_fetch(topic, (0, 0), ends))[0], 10)[0]
+            before = sum(thread_seconds(topic.cluster).values())
+            for number in range(SESSION_FETCHES):
+                connection.ask(record)
+                if b"news" not in connection.ask(session_fetch(topic, (session, number + 1), {0: ends[0] + number}))[0]:
+                    raise LaneFailed("the session has missed a record")
+            figures[f"CPU µs with {count:,} partitions"] = (sum(thread_seconds(topic.cluster).values()) - before) * 1e6 / SESSION_FETCHES
+    return figures
 
 
 def fill(topic: Topic, seconds: int) -> None:
@@ -218,18 +277,15 @@ def cold_reader(old: Topic, topic: Topic, seconds: int) -> Figures:
     }
 
 
-def deciding_thread(load: str | None, topic: Topic, seconds: int) -> Figures:
-    """The CPU time of the brokers' main threads under a load, or under a consumer. At the ceiling, that thread fills one core."""
-    def cpu_seconds() -> float:
-        pids = (broker.process.pid for broker in topic.cluster.brokers)
-        return sum(int(Path(f"/proc/{pid}/task/{pid}/schedstat").read_text().split()[0]) for pid in pids) / 1e9
-
+def threads(load: str | None, topic: Topic, seconds: int) -> Figures:
+    """The CPU time of the brokers' threads for one request of a load, or of a consumer. It leaves out those below a fiftieth."""
     if load:
-        topic.prepare(seconds * (8e8 if load == LARGE else 2e8))
+        topic.prepare(expected_bytes(load, seconds))
     else:
         fill(topic, seconds)
-    records, before = topic.records(), cpu_seconds()
+    records, before = topic.records(), thread_seconds(topic.cluster)
     row = topic.bench("produce", bounded(topic, load), seconds) if load else topic.bench("consume", "", seconds)
-    cores = (cpu_seconds() - before) / ((topic.records() - records) / figure(row, "records/s") if load else seconds)
-    rate = figure(row, "MB/s")
-    return {"CPU ns / byte": cores * 1000 / rate, "CPU µs / request": cores * 1e6 / figure(row, "requests/s"), "estimated ceiling, MB/s": rate / cores}
+    used = {name: after - before[name] for name, after in thread_seconds(topic.cluster).items()}
+    requests = figure(row, "requests/s") * ((topic.records() - records) / figure(row, "records/s") if load else seconds)
+    used = {"all": sum(used.values()), **used}
+    return {f"µs, {name}": own * 1e6 / requests for name, own in used.items() if own > used["all"] / 50}

@@ -4,15 +4,14 @@
     cargo build --profile dist -p ottla && python3 tests/lanes/partition_speed.py      everything; 15 GB of disk
     python3 tests/lanes/partition_speed.py --rows keyed-1000 --replicas 1 --systems ottla --repeats 1
 
-All producers have acks=all. `ottla bench` opens 4 connections to each broker, with 5 requests in flight on each. Brokers and load share
-all cores. The systems take turns (A B C C B A). A cell has the median and the range of the repeats.
+All producers have acks=all. `ottla bench` opens 4 connections to each broker, with 5 requests in flight on each, unless a row
+says otherwise. Brokers and load share all cores. The systems take turns (A B C C B A). A cell has the median and the range of the repeats.
 
 - "with write-back" adds the time of a `sync` after the run, in which the kernel writes the rest of the records.
 - "disk bytes / byte" is all that the device has written for the run, for each byte of batches on each replica.
 - The reader of old records runs for at most 2 s, after its topic has left the page cache.
 - Kafka's clients have their default settings, and send a fixed number of records.
-- The rows "deciding thread" have brokers with a network thread, as on a larger machine. Their ceiling is the rate of the
-  clients of one broker at which that thread would fill a core.
+- The rows "CPU time" (--rows ceiling) have brokers with a network thread, as on a larger machine. They show each kind of thread.
 
 A measurement that breaks prints its reason to standard error, and the others go on. The exit status is then 1. No figure fails a run.
 """
@@ -48,10 +47,23 @@ ROWS = {
     "librdkafka": (100, "librdkafka, keyed, 100 B, and a group"),
     "keyed-100": (100, "16 batches of 1 to 8 keyed records"),
     "large-100": (100, "batches of 16 KiB"),
+    "consumed-100": (100, "batches of 16 KiB, and a group"),
+    "keyed-deep-100": (100, "keyed, 256 requests in flight"),
+    "deep-100": (100, "16 KiB, 256 requests in flight"),
+    "heavy-100": (100, "16 KiB, 32 MiB in flight"),
+    "millions": (100, "records of 100 B in batches of 128 KiB"),
+    "session": (1000, "one record and its fetch, in a session of idle partitions"),
     "keyed-1000": (1000, "16 batches of 1 to 8 keyed records"),
     "large-1000": (1000, "batches of 16 KiB"),
 }
-CEILINGS = [(1, "a consumer", None), (1, "one record of 100 B", SINGLE), (100, "keyed records", KEYED), (100, "batches of 16 KiB", LARGE)]
+LOADS = {"keyed": KEYED, "large": LARGE, "keyed-deep": loads.KEYED_DEEP, "deep": loads.DEEP, "heavy": loads.HEAVY, "millions": loads.MILLIONS}
+CEILINGS = [
+    (1, "a consumer", None),
+    (1, "one record of 100 B, 500 connections", loads.CROWD),
+    (100, "keyed records", KEYED),
+    (100, "batches of 16 KiB", LARGE),
+    (100, "16 KiB, 256 requests in flight", loads.DEEP),
+]
 # These settings only shorten the waits between two runs.
 SETTINGS = ["log.retention.check.interval.ms=1000", "group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1"]
 KAFKA_SETTINGS = ["log.segment.delete.delay.ms=0", "log.initial.task.delay.ms=0"]
@@ -139,11 +151,16 @@ class Run:
         if row in ("java", "librdkafka"):
             need_command("kcat", "kcat")
             return loads.java(self.tools, topic, seconds) if row == "java" else loads.librdkafka(topic, seconds)
-        return loads.produce(KEYED if row.startswith("keyed") else LARGE, topic, seconds)
+        if row == "consumed-100":
+            need_command("kcat", "kcat")
+            return loads.consumed(topic, seconds)
+        if row == "session":
+            return loads.idle_session(topic, seconds)
+        return loads.produce(LOADS[row.rstrip("-01")], topic, seconds)
 
     def compare(self) -> None:
         for row, (partitions, title) in ROWS.items():
-            is_about_reads = row in ("fetch", "cold")
+            is_about_reads = row in ("fetch", "cold", "session")
             left_out = {"flushing": is_about_reads, "earlier": partitions > 1}
             systems = [system for system in self.options.systems if not left_out.get(system)]
             if row not in self.options.rows or not systems or (is_about_reads and self.replicas > 1):
@@ -160,10 +177,12 @@ class Run:
 
     def ceilings(self) -> None:
         if "ceiling" in self.options.rows and "ottla" in self.options.systems:
-            self.clusters["ottla"] = self.attempt("the start of Ottla", self.start, "ottla", "num.network.threads=1")
+            systems = [system for system in self.options.systems if system in ("ottla", "earlier")]
+            for system in systems:
+                self.clusters[system] = self.attempt(f"the start of {SYSTEMS[system]}", self.start, system, "num.network.threads=1")
             for partitions, title, load in CEILINGS:
                 if self.replicas == 1 or partitions > 1:
-                    self.row(["ottla"], partitions, f"deciding thread: {title}", functools.partial(loads.deciding_thread, load))
+                    self.row(systems, partitions, f"CPU time: {title}", functools.partial(loads.threads, load))
 
 
 def parse_options() -> argparse.Namespace:
@@ -175,7 +194,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--warm-up", type=int, default=60, help="the seconds of load before Kafka's first run (60)")
     parser.add_argument("--broker", help="Ottla's binary ($OTTLA, or target/dist/ottla)")
     parser.add_argument("--load", help="the binary for `ottla bench` (that of the broker)")
-    parser.add_argument("--earlier", help="an earlier binary of Ottla, for the rows with one partition")
+    parser.add_argument("--earlier", help="an earlier binary of Ottla, for the rows with one partition and those of CPU time")
     options = parser.parse_args()
     if min(options.seconds, options.repeats) < 1:
         parser.error("--seconds and --repeats must be at least 1")
