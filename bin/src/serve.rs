@@ -267,8 +267,12 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), Failure> {
     broker.0.set_scrub_rules(node.scrub);
     broker.0.set_plain_users(crate::configuration::plain_passwords(&node).into_iter().map(|(name, _)| name));
     let handles = handles_max();
+    // With few cores, waking another thread costs more than it saves.
+    let has_spare_cores = std::thread::available_parallelism().is_ok_and(|cores| cores.get() > 2);
+    let has_threads = node.disk_threads.unwrap_or(has_spare_cores || node.data.len() > 1);
     let disk =
         Folders::start(folders.specs, &layout, inbox.clone(), (handles / HANDLES_FOR_FILES, node.disk_reserve), log.clone())
+            .and_then(|disk| if has_threads { disk.with_threads() } else { Ok(disk) })
             .map_err(|error| format!("The disk threads can't start: {error}."))?
             .with_journals(node.journal_bytes, mark_for_journals);
     drop(layout);

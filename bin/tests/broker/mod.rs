@@ -89,6 +89,8 @@ impl Broker {
             .args(["serve", "--config"])
             .arg(&config)
             .env("KAFKA_LOG_DIRS", folder.join("data"))
+            // As on most servers, however few cores this machine has.
+            .env("KAFKA_OTTLA_DISK_THREADS_ENABLE", "true")
             .envs(environment.iter().copied())
             .stdout(log.try_clone().expect("a file can be shared"))
             .stderr(log);

@@ -11,7 +11,7 @@ use super::console::{ConsoleSettings, openness_fault};
 use super::http::{HttpPlace, HttpSettings};
 use super::layers::Counting;
 use super::log_settings::LogSettings;
-use super::own::{AUDIT_FILE, JOURNAL_BYTES, OPEN, SCRUB_PAUSE, SCRUB_RATE};
+use super::own::{AUDIT_FILE, DISK_THREADS, JOURNAL_BYTES, OPEN, SCRUB_PAUSE, SCRUB_RATE};
 use super::own::{BALANCER, BALANCER_RATE, CLUSTER_ID, DISK_RESERVE, METRICS_LISTENER, SECRET, SECRET_FILE, SHRINK, own_setting};
 use super::protocol_map::{PROTOCOL_MAP, ProtocolMap};
 use super::sasl::login_faults;
@@ -31,7 +31,7 @@ use std::path::PathBuf;
 const CONTROLLER: &str = "CONTROLLER";
 
 /// Settings that the shell reads itself. The core gets their effective values, or none.
-const OWN: [&str; 23] = [
+const OWN: [&str; 24] = [
     "node.id",
     "broker.id",
     "listeners",
@@ -47,6 +47,7 @@ const OWN: [&str; 23] = [
     CLUSTER_ID,
     METRICS_LISTENER,
     DISK_RESERVE,
+    DISK_THREADS,
     JOURNAL_BYTES,
     SCRUB_RATE,
     SCRUB_PAUSE,
@@ -120,6 +121,8 @@ pub struct NodeConfiguration {
     pub http: HttpSettings,
     /// `ottla.disk.reserve.bytes`.
     pub disk_reserve: u64,
+    /// `ottla.disk.threads.enable`, if it is set.
+    pub disk_threads: Option<bool>,
     /// `ottla.journal.bytes`.
     pub journal_bytes: usize,
     /// The settings that begin with `ottla.scrub.`.
@@ -163,6 +166,7 @@ impl NodeConfiguration {
         let console = ConsoleSettings::read(counting).map_err(|(name, sentence)| reader.note(name, sentence));
         let http = HttpSettings::read(counting).map_err(|(name, sentence)| reader.note(name, sentence));
         let disk_reserve = reader.disk_reserve();
+        let disk_threads = reader.choice(DISK_THREADS, None, "true or false", |text| text.parse().ok().map(Some));
         let journal_bytes = reader.journal_bytes();
         let scrub = reader.scrub();
         let secret = read_secret(counting).map_err(|(name, sentence)| reader.note(name, sentence));
@@ -213,6 +217,7 @@ impl NodeConfiguration {
             }),
             http: http.unwrap_or_default(),
             disk_reserve: disk_reserve.unwrap_or_default(),
+            disk_threads: disk_threads.flatten(),
             journal_bytes: journal_bytes.unwrap_or_default(),
             scrub: scrub.unwrap_or_default(),
             settings: others.map(|entry| (entry.name.clone(), entry.value.clone())).collect(),

@@ -41,6 +41,9 @@ pub const DISK_RESERVE: &str = "ottla.disk.reserve.bytes";
 /// The largest size of the journal of each data folder.
 pub const JOURNAL_BYTES: &str = "ottla.journal.bytes";
 
+/// Whether each data folder has a thread for its writes.
+pub const DISK_THREADS: &str = "ottla.disk.threads.enable";
+
 /// The pace of the scrubber.
 pub const SCRUB_RATE: &str = "ottla.scrub.bytes.per.second";
 /// The scrubber's rest between two passes.
@@ -81,7 +84,7 @@ pub const REMOTE_STORAGE: &str = "ottla.remote.storage";
 pub const AUDIT_FILE: &str = "ottla.audit.log.file";
 
 /// All settings of Ottla.
-pub const OWN_SETTINGS: [OwnSetting; 41] = [
+pub const OWN_SETTINGS: [OwnSetting; 42] = [
     setting(
         CLUSTER_ID,
         None,
@@ -114,6 +117,12 @@ pub const OWN_SETTINGS: [OwnSetting; 41] = [
         DISK_RESERVE,
         Some("67108864"),
         "Free bytes on the volume of log.dirs. With less, the broker refuses new records, so that metadata and elections have space.",
+    ),
+    setting(
+        DISK_THREADS,
+        None,
+        "Gives each data folder a thread for its writes, so that a stalled disk does not block the broker. The default is true with \
+         more than two cores or several data folders.",
     ),
     setting(
         JOURNAL_BYTES,

@@ -4,24 +4,28 @@
 //! fails, its logs are offline until the broker restarts, and the broker keeps serving the other folders. Only a failure of the
 //! first folder of `log.dirs` stops the broker.
 //!
+//! After its start, `Folders` touches no file itself. It gives that work to the [`Worker`] of the folder.
+//!
 //! Invariant: each log that the broker knows is either in exactly one data folder, or marked as absent because its folder is
 //! offline.
 //!
 //! Source: KIP-112; `core/decisions/2026-12-25-a-broker-has-several-data-folders.md`.
 
 mod copy;
+mod creation;
 mod journals;
 mod moves;
+mod queue;
 mod room;
 #[cfg(test)]
 mod tests;
+mod worker;
 
 use super::flush::Kernel;
 use super::layout::name_of;
-use super::links::Link;
-use super::room::{is_no_room, volume_of};
 use super::whole_volume::WholeVolume;
-use super::{FileDisk, Flushes, Layout, Links, Report, ignore_missing, sync_folder};
+use super::{FileDisk, Flushes, Layout, Links, Report, ignore_missing};
+use creation::{Creation, NewLog};
 use moves::Moves;
 use ottla_core::disk::{DiskAction, DiskDone, DiskOp, DiskStage, Folder, FolderNews, FolderOrder, FolderRules, RoomWatch};
 use ottla_core::ids::{DiskId, LogId};
@@ -32,7 +36,12 @@ use slog::{Logger, error};
 use std::fs::{self, File};
 use std::io;
 use std::path::PathBuf;
+use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Instant;
+use worker::{Question, Worker};
+
+/// The next step of the deciding thread, after a worker has done its part.
+type Sequel = Box<dyn FnOnce(&mut Folders) + Send>;
 
 /// A data folder as the start has found it.
 #[derive(Debug)]
@@ -57,6 +66,10 @@ pub struct Folders {
     absent: SortedMap<LogId, Absent>,
     rules: FolderRules,
     moves: Moves,
+    creations: SortedMap<LogId, Creation>,
+    sequels: (Sender<Sequel>, Receiver<Sequel>),
+    /// The logs that are leaving their journal.
+    exclusions: SortedMap<LogId, Question<()>>,
     /// Set until the format level allows the journals.
     journal_rules: Option<(ottla_journal::Rules, super::MarkFormat)>,
     /// Deletions of logs in further folders that wait for a checkpoint.
@@ -65,6 +78,8 @@ pub struct Folders {
     reserve: u64,
     room: RoomWatch,
     measured_at: Instant,
+    /// The last look for stalled folders.
+    looked_at: Instant,
     /// The last report to the core: whether all folders are full.
     is_full: bool,
     /// Whether a log has come, gone or moved since.
@@ -78,9 +93,14 @@ pub struct Folders {
 
 #[derive(Debug)]
 struct Place {
-    /// `None` after a failure. It comes before the lock in `spec`, because it trims segments when it is dropped.
-    disk: Option<FileDisk>,
+    /// `None` after a failure. It has the lock of `spec`.
+    disk: Option<Worker>,
     spec: FolderSpec,
+    /// Its logs with the names of their folders, once the worker has done its tasks. An only folder needs no such list.
+    logs: SortedMap<LogId, String>,
+    /// The number of new logs that are about to join them.
+    coming: usize,
+    gauge: room::Gauge,
 }
 
 #[derive(Debug)]
@@ -106,18 +126,15 @@ impl Folders {
     ) -> io::Result<Folders> {
         let (first, handles_max) = (Report::first(inbox.clone()), (handles_max / specs.len()).max(1));
         let mut places = Vec::new();
-        for spec in specs {
+        for mut spec in specs {
             let report = if places.is_empty() { first.clone() } else { first.further() };
-            let mut start = || {
-                FileDisk::start(
-                    layout.part(&spec.root),
-                    report.clone(),
-                    handles_max,
-                    Box::new(Kernel(WholeVolume::of(&spec.root))),
-                )
-            };
-            let disk = spec.lock.is_some().then(&mut start).transpose()?;
-            places.push(Place { spec, disk });
+            let (mut disk, mut logs) = (None, SortedMap::new());
+            if let Some(lock) = spec.lock.take() {
+                let (part, syncs) = (layout.part(&spec.root), Box::new(Kernel(WholeVolume::of(&spec.root))));
+                logs.extend(part.logs().map(|(log_id, folder)| (log_id, name_of(folder))));
+                disk = Some(Worker::new(FileDisk::start(part, report, handles_max, syncs)?, lock));
+            }
+            places.push(Place { spec, disk, logs, coming: 0, gauge: room::Gauge::default() });
         }
         let links = Links::of(layout.root());
         let absent = links.logs()?.into_iter().filter(|(log_id, _)| layout.log_folder(*log_id).is_none());
@@ -129,6 +146,10 @@ impl Folders {
             absent,
             rules,
             moves,
+            creations: SortedMap::new(),
+            sequels: channel(),
+            exclusions: SortedMap::new(),
+            looked_at: Instant::now(),
             journal_rules: None,
             removals: Vec::new(),
             reserve,
@@ -145,8 +166,22 @@ impl Folders {
             assert!(folders.place_of(log_id).is_some(), "{} is in no data folder, and would be deleted", path.display());
         }
         folders.resume_moves();
+        if let [only] = &mut folders.places[..] {
+            only.logs.clear();
+        }
         folders.look_for_room();
         Ok(folders)
+    }
+
+    /// Gives each folder a thread of its own (`ottla.disk.threads.enable`). A disk that stalls then blocks no caller.
+    ///
+    /// # Errors
+    /// A thread can't start.
+    pub fn with_threads(mut self) -> io::Result<Folders> {
+        for (place, one) in self.places.iter_mut().enumerate() {
+            one.disk.iter_mut().try_for_each(|disk| disk.start_thread(place))?;
+        }
+        Ok(self)
     }
 
     /// The durations of all fsyncs.
@@ -155,88 +190,83 @@ impl Folders {
         self.first().report.flushes()
     }
 
-    fn first(&self) -> &FileDisk {
+    fn first(&self) -> &Worker {
         self.places[0].disk.as_ref().expect("the broker stops without its first folder")
     }
 
-    fn disks(&self) -> impl Iterator<Item = (usize, &FileDisk)> {
+    fn disks(&self) -> impl Iterator<Item = (usize, &Worker)> {
         self.places.iter().enumerate().filter_map(|(place, one)| Some((place, one.disk.as_ref()?)))
     }
 
-    fn disk(&mut self, place: usize) -> &mut FileDisk {
+    fn disk(&mut self, place: usize) -> &mut Worker {
         self.places[place].disk.as_mut().expect("the caller has seen that the folder is online")
+    }
+
+    fn disks_mut(&mut self) -> impl Iterator<Item = &mut Worker> {
+        self.places.iter_mut().filter_map(|place| place.disk.as_mut())
+    }
+
+    /// Gives a folder a task, unless it is offline.
+    fn tell(&mut self, place: usize, task: impl FnOnce(&mut FileDisk) + Send + 'static) {
+        if let Some(disk) = &mut self.places[place].disk {
+            disk.tell(task);
+        }
+    }
+
+    /// Has an online folder do `work`, and goes on with its result in a later round.
+    fn after<T: Send + 'static>(
+        &mut self,
+        place: usize,
+        work: impl FnOnce() -> T + Send + 'static,
+        sequel: impl FnOnce(&mut Folders, T) + Send + 'static,
+    ) {
+        let sequels = self.sequels.0.clone();
+        self.disk(place).tell(move |disk| {
+            let result = work();
+            // The broker may have stopped.
+            let _ = sequels.send(Box::new(move |folders| sequel(folders, result)));
+            disk.report.wake();
+        });
+    }
+
+    /// The link of a log now names this folder, which may have failed meanwhile.
+    fn adopt(&mut self, log_id: LogId, name: &str, place: usize) {
+        let name = name.to_owned();
+        if self.places[place].disk.is_none() {
+            self.absent.insert(log_id, Absent { name, is_from_start: false });
+            return self.abandon(vec![log_id], []);
+        }
+        self.places[place].logs.insert(log_id, name.clone());
+        self.tell(place, move |disk| disk.layout.adopt(log_id, &name));
     }
 
     /// The online folder that has a log, and the name of the log's folder.
     fn find(&self, log_id: LogId) -> Option<(usize, String)> {
-        self.disks().find_map(|(place, disk)| Some((place, name_of(disk.layout.log_folder(log_id)?))))
+        self.place_of(log_id).map(|place| (place, self.places[place].logs[&log_id].clone()))
     }
 
     fn place_of(&self, log_id: LogId) -> Option<usize> {
-        self.disks().find(|(_, disk)| disk.layout.log_folder(log_id).is_some()).map(|(place, _)| place)
+        self.places.iter().position(|place| place.logs.contains_key(&log_id))
     }
 
     fn route(&mut self, operation: DiskOp) {
         let Some(log_id) = operation.action.log_id() else { return self.disk(0).take(operation) };
+        if let Some(creation) = self.creations.get_mut(&log_id) {
+            return creation.held.push(operation);
+        }
         let Some(operation) = self.moves.pass_or_hold(log_id, operation) else { return };
         let place = self.place_of(log_id);
         let is_new = place.is_none() && self.absent.get(&log_id).is_none_or(|absent| absent.is_from_start);
         if let DiskAction::RemoveLog { .. } = operation.action {
             self.remove(log_id, operation);
         } else if is_new && let DiskAction::CreateLog { label, .. } = &operation.action {
-            self.create(operation.id, log_id, label);
+            self.create(NewLog { id: operation.id, log_id, label: label.clone() });
         } else if self.absent.contains_key(&log_id) {
             // The core may have created the replica after it got the list of the folder's logs.
             self.abandon(vec![log_id], [operation.id]);
         } else {
             self.disk(place.unwrap_or(0)).take(operation);
         }
-    }
-
-    /// The folder for a new log.
-    fn roomiest(&self) -> usize {
-        let rank = |(place, disk): &(usize, &FileDisk)| {
-            let usable = volume_of(disk.layout.root()).map_or(0, |volume| volume.usable_bytes);
-            let is_open = !self.rules.is_cordoned(&self.places[*place].spec.path);
-            (is_open, !self.room.is_full(*place), usable / (disk.layout.logs().len() as u64 + 1))
-        };
-        self.disks().filter(|(_, disk)| !disk.report.has_failed()).max_by_key(rank).map_or(0, |(place, _)| place)
-    }
-
-    fn create(&mut self, id: DiskId, log_id: LogId, label: &str) {
-        self.are_logs_new = true;
-        // Rare, and it has to be durable first: the link would hide a new folder in the first one.
-        if let Some(Absent { name, .. }) = self.absent.remove(&log_id)
-            && let Err(error) = self.links.remove(&name).and_then(|()| self.links.sync())
-        {
-            return self.first().report.failed(id, format!("the link of {name} can't be removed: {error}"));
-        }
-        while let place @ 1.. = if log_id == LogId::CONTROLLER { 0 } else { self.roomiest() } {
-            let (folder, report) = (self.disk(place).layout.add_log(log_id, label), self.disk(place).report.clone());
-            if let Err(error) = fs::create_dir(&folder) {
-                self.disk(place).release(log_id);
-                if is_no_room(&error) {
-                    break;
-                }
-                report.broke(format!("{} can't be made: {error}", folder.display()));
-                continue;
-            }
-            let FolderSpec { root, id: folder_id, .. } = &self.places[place].spec;
-            match self.links.add(&Link { name: name_of(&folder), folder_id: folder_id.clone() }) {
-                Ok(()) => {}
-                Err(error) if is_no_room(&error) && fs::remove_dir(&folder).is_ok() => {
-                    self.disk(place).release(log_id);
-                    break;
-                }
-                Err(error) => return self.first().report.failed(id, format!("{label} can't be linked: {error}")),
-            }
-            let (root, links) = (root.clone(), self.links.clone());
-            return self.first().chore(id, move || {
-                sync_folder(&root).unwrap_or_else(|error| report.broke(format!("it can't be flushed: {error}")));
-                links.sync()
-            });
-        }
-        self.disk(0).take(DiskOp { id, action: DiskAction::CreateLog { log_id, label: label.to_owned() } });
     }
 
     /// Removes the link first. The next start deletes a folder that is left without one.
@@ -248,23 +278,29 @@ impl Folders {
             return self.removals.push(operation);
         }
         self.include(log_id);
-        let (name, files) = match (self.absent.remove(&log_id), self.find(log_id)) {
-            (Some(Absent { name, .. }), _) => (name, None),
-            (None, Some((place @ 1.., name))) => {
-                (name, self.disk(place).release(log_id).zip(Some(self.disk(place).report.clone())))
-            }
-            (None, Some((0, _)) | None) => return self.disk(0).take(operation),
+        let (id, place) = (operation.id, self.place_of(log_id).unwrap_or(0));
+        let (links, first) = (self.links.clone(), self.first().pool.clone());
+        let name = match (self.absent.remove(&log_id), self.places[place].logs.remove(&log_id)) {
+            (Some(Absent { name, .. }), _) => name,
+            (None, Some(name)) if place > 0 => name,
+            (None, _) => return self.disk(0).take(operation),
         };
-        let links = self.links.clone();
-        self.first().chore(operation.id, move || {
-            links.remove(&name)?;
-            links.sync()?;
-            if let Some((folder, report)) = &files
-                && let Err(error) = ignore_missing(fs::remove_dir_all(folder))
-            {
-                report.broke(format!("{name} can't be deleted: {error}"));
-            }
-            Ok(())
+        self.disk(place).tell(move |disk| {
+            let files = (place > 0).then(|| disk.release(log_id)).flatten().map(|folder| (folder, disk.pool.clone()));
+            first.run(move |first| {
+                if first.has_failed() {
+                    return;
+                }
+                let (unlinked, first) = (links.remove(&name).and_then(|()| links.sync()), first.clone());
+                let files = files.filter(|_| unlinked.is_ok());
+                let finish = move || first.finish(id, "the link of a log", unlinked);
+                let Some((folder, pool)) = files else { return finish() };
+                pool.run(move |report| {
+                    let deleted = ignore_missing(fs::remove_dir_all(folder));
+                    deleted.unwrap_or_else(|error| report.broke(format!("{name} can't be deleted: {error}")));
+                    finish();
+                });
+            });
         });
     }
 
@@ -275,25 +311,35 @@ impl Folders {
 
     /// Takes the logs of a further folder offline, if it has failed.
     fn look_for_failure(&mut self, place: usize) {
-        let Place { spec, disk, .. } = &mut self.places[place];
+        let Place { spec, disk, logs, .. } = &mut self.places[place];
         let Some(failure) = disk.as_ref().and_then(|disk| disk.report.take_failure()) else { return };
-        let layout = disk.take().expect("it was just looked at").layout;
-        spec.lock = None;
+        disk.take().into_iter().for_each(Worker::close);
+        let logs = std::mem::take(logs);
         error!(self.log, "the data folder {} has failed, and its replicas are offline until the broker restarts: {}", spec.path, failure.reason;
-            "replicas" => layout.logs().len());
-        self.absent
-            .extend(layout.logs().map(|(log_id, folder)| (log_id, Absent { name: name_of(folder), is_from_start: false })));
-        self.abandon(layout.logs().map(|(log_id, _)| log_id).collect(), failure.open);
+            "replicas" => logs.len());
+        self.abandon(logs.keys().copied().collect(), failure.open);
+        self.absent.extend(logs.into_iter().map(|(log_id, name)| (log_id, Absent { name, is_from_start: false })));
         self.are_logs_new = true;
     }
 
     /// Hands operations to their folders.
     fn dispatch(&mut self, operations: Vec<DiskOp>) {
-        if self.places.len() == 1 && self.absent.is_empty() {
-            return self.disk(0).submit(operations);
+        if self.places.len() == 1 && self.absent.is_empty() && self.creations.is_empty() {
+            operations.into_iter().for_each(|operation| self.disk(0).take(operation));
+        } else {
+            operations.into_iter().for_each(|operation| self.route(operation));
         }
-        operations.into_iter().for_each(|operation| self.route(operation));
-        self.places.iter_mut().filter_map(|place| place.disk.as_mut()).for_each(FileDisk::end_round);
+        // All folders get their operations before the broker waits for one.
+        let grown: Vec<_> = self.disks_mut().filter_map(|disk| (disk.end_round() > 0).then_some(disk)).collect();
+        if let Some(disk) = grown.iter().find(|disk| disk.queue().is_slow()) {
+            disk.queue().wait();
+        }
+    }
+}
+
+impl Drop for Folders {
+    fn drop(&mut self) {
+        self.places.iter_mut().filter_map(|place| place.disk.take()).for_each(Worker::close);
     }
 }
 
@@ -304,15 +350,12 @@ impl Disk for Folders {
     }
 
     fn folders(&self) -> Vec<Folder> {
-        let describe = |(place, Place { spec, disk, .. }): (usize, &Place)| {
-            let logs = disk.iter().flat_map(|disk| disk.layout.logs()).map(|(log_id, _)| log_id);
-            Folder {
-                path: spec.path.clone(),
-                is_offline: disk.is_none(),
-                volume: disk.as_ref().and_then(|_| volume_of(&spec.root)),
-                logs: (self.places.len() > 1).then(|| logs.collect()),
-                arriving: self.moves.arriving(place),
-            }
+        let describe = |(place, Place { spec, disk, logs, gauge, .. }): (usize, &Place)| Folder {
+            path: spec.path.clone(),
+            is_offline: disk.is_none(),
+            volume: disk.as_ref().and_then(|_| gauge.volume()),
+            logs: (self.places.len() > 1).then(|| logs.keys().copied().collect()),
+            arriving: self.moves.arriving(place),
         };
         self.places.iter().enumerate().map(describe).collect()
     }
@@ -322,19 +365,19 @@ impl Disk for Folders {
             FolderOrder::Move(log_id, place) => self.want_move(log_id, place),
             FolderOrder::Rules(rules) => self.rules = rules,
             FolderOrder::Level(level) => self.set_level(level),
-            FolderOrder::Abandon(log_id) => {
-                self.place_of(log_id).into_iter().for_each(|place| self.disk(place).abandon_backlog(log_id))
-            }
+            FolderOrder::Abandon(log_id) => self.disks_mut().for_each(|disk| disk.tell(move |disk| disk.abandon_backlog(log_id))),
         }
     }
 
     fn attend(&mut self) {
         (1..self.places.len()).for_each(|place| self.look_for_failure(place));
-        self.places.iter_mut().filter_map(|place| place.disk.as_mut()).for_each(FileDisk::expire);
+        while let Ok(sequel) = self.sequels.1.try_recv() {
+            sequel(self);
+        }
         std::mem::take(&mut self.removals).into_iter().for_each(|removal| self.route(removal));
         self.run_moves();
         self.look_for_room();
-        self.places.iter_mut().filter_map(|place| place.disk.as_mut()).for_each(FileDisk::attend_journal);
+        self.disks_mut().for_each(Worker::attend);
     }
 
     fn is_waiting(&self) -> bool {

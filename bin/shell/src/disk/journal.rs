@@ -1,6 +1,6 @@
 //! [`FolderJournal`]: runs the [`Journal`] of one data folder on a real file system.
 //!
-//! The broker's thread routes the operations, and writes to the segments. The thread `journal` writes and fsyncs one frame after
+//! The folder's thread routes the operations, and writes to the segments. The thread `journal` writes and fsyncs one frame after
 //! the other, and the thread `checkpoint` does the chores. Neither holds the lock while it waits for the disk.
 
 pub(super) mod counts;
@@ -57,7 +57,7 @@ struct State {
     is_dropped: bool,
 }
 
-/// The state of the thread `journal`. The broker's thread wakes it only if that changes something.
+/// The state of the thread `journal`. The folder's thread wakes it only if that changes something.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Writer {
     Busy,
@@ -108,7 +108,6 @@ impl FileDisk {
         let folder = self.journal.take();
         let mut state = folder.as_ref().map(|folder| (folder, folder.shared.lock()));
         for operation in operations {
-            self.report.opened(operation.id);
             match &mut state {
                 Some((folder, state)) => state.journal.submit(operation, &mut Segments { disk: self, folder, is_in_round: true }),
                 None => self.attempt_or_keep(operation),
@@ -118,13 +117,13 @@ impl FileDisk {
         self.journal = folder;
     }
 
-    /// Lets the journal do what is due. Its later deadlines need no timer, because even an idle broker has several rounds a second.
+    /// Lets the journal do what is due. Its later deadlines need no timer, because an idle folder calls this several times a second.
     pub(super) fn attend_journal(&mut self) {
         let Some(folder) = self.journal.take_if(|_| !self.report.has_failed()) else { return };
         let now_us = u64::try_from(folder.start.elapsed().as_micros()).unwrap_or(u64::MAX);
         let mut state = folder.shared.lock();
         if state.journal.attend(now_us, &mut Segments { disk: self, folder: &folder, is_in_round: false }) == Some(now_us) {
-            self.report.wake();
+            self.report.wake_folder();
         }
         self.is_journal_stuck = state.journal.is_stuck();
         if let (Writer::Idle, Some(_)) | (Writer::Resting, Some(true)) = (state.writer, state.journal.is_awaited()) {
@@ -235,6 +234,8 @@ fn do_chores(shared: &Shared, jobs: Receiver<Job>, mark: impl Fn() -> io::Result
                 return shared.report.broke(format!("a checkpoint of {} has failed: {error}", shared.files.folder().display()));
             }
         }
+        shared.report.wake_folder();
+        // A move or a deletion may wait for this checkpoint.
         shared.report.wake();
     }
 }

@@ -131,7 +131,7 @@ impl Layout {
     /// The folder of a log, made known.
     pub fn add_log(&mut self, log_id: LogId, label: &str) -> PathBuf {
         // The copy has no spare capacity.
-        self.logs.entry(log_id).or_insert_with(|| self.root.join(format!("{label}.{log_id}")).as_path().into()).clone()
+        self.logs.entry(log_id).or_insert_with(|| self.root.join(log_name(log_id, label)).as_path().into()).clone()
     }
 
     /// Forgets a log; its folder, if it has one.
@@ -207,6 +207,11 @@ pub(super) fn entries(folder: &Path) -> io::Result<Vec<(String, PathBuf, bool)>>
     }
     found.sort_unstable_by(|one, other| one.0.cmp(&other.0));
     Ok(found)
+}
+
+/// The name of a new log's folder.
+pub(super) fn log_name(log_id: LogId, label: &str) -> String {
+    format!("{label}.{log_id}")
 }
 
 fn parse_meta(name: &str) -> Option<FileName> {

@@ -2,7 +2,7 @@
 //! folder of `log.dirs`.
 //!
 //! `FileDisk` implements the disk operations of [`ottla_core::disk`], and lets the core interpret all file content. Appends, and
-//! small reads that hit the page cache, run on the caller's thread, because they take only microseconds. Operations that wait for the
+//! small reads that hit the page cache, run on the caller's thread, which `folders/worker.rs` chooses. Operations that wait for the
 //! device run on other threads: fsyncs, other reads, and the creation and deletion of files. An append blocks its caller only
 //! while `handles_max` files already wait for an fsync.
 //! - `FileDisk` performs the appends to one file in the order in which the broker issued them. Each operation passes the folder's
@@ -23,6 +23,7 @@ mod overwrite;
 mod parallel;
 mod path_error;
 mod plain_file;
+mod pool;
 mod preallocation;
 mod read_gate;
 mod reads;
@@ -50,6 +51,7 @@ use handles::Handles;
 use ottla_core::disk::{Backlog, DiskAction, DiskOp, DiskStage, FileName};
 use ottla_core::ids::{DiskId, LogId};
 use overwrite::{Overwrite, Overwrites};
+use pool::Pool;
 use preallocation::Preallocation;
 use reads::Reads;
 use report::Report;
@@ -60,13 +62,9 @@ use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
-use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
-use std::thread;
 use std::time::Instant;
-
-/// Threads that inspect, create, truncate and delete files.
-const POOL_THREADS: usize = 4;
 
 /// One data folder of a running broker.
 #[derive(Debug)]
@@ -82,7 +80,9 @@ struct FileDisk {
     overwrites: Overwrites,
     /// The places of the last inspections, the newest first.
     inspected: Vec<(FileName, u64)>,
-    pool: Sender<(DiskId, Job, Arc<()>)>,
+    pool: Pool,
+    /// Counts operations and writes, so that another thread can see a stall.
+    steps: Arc<AtomicU64>,
     /// Each job since the last fence has a clone of it.
     era: Arc<()>,
     backlog: Backlog,
@@ -117,16 +117,6 @@ enum Job {
     Truncate { path: PathBuf, length: u64 },
     Remove(Vec<PathBuf>),
     Rename(Vec<(PathBuf, PathBuf)>),
-    Chore(Chore),
-}
-
-/// Work of `folders` for the pool. An error is a failure of the pool's data folder.
-struct Chore(Box<dyn Fn() -> io::Result<()> + Send>);
-
-impl std::fmt::Debug for Chore {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("the link of a log")
-    }
 }
 
 /// Stands for the jobs that the pool had at one moment.
@@ -144,12 +134,7 @@ impl FileDisk {
     fn start(layout: Layout, report: Report, handles_max: usize, syncs: Box<dyn Syncs>) -> io::Result<FileDisk> {
         let handles = Arc::new(Mutex::new(Handles::new(handles_max)));
         let flusher = Flusher::start(report.clone(), handles_max, syncs)?;
-        let (pool, jobs) = channel();
-        let jobs = Arc::new(Mutex::new(jobs));
-        for number in 0..POOL_THREADS {
-            let (jobs, report) = (jobs.clone(), report.clone());
-            thread::Builder::new().name(format!("disk-{number}")).spawn(move || work(&jobs, &report))?;
-        }
+        let pool = Pool::start(&report)?;
         let reads = Reads::start(&report, &handles)?;
         let (lengths, backlog, era, overwrites, inspected) = Default::default();
         let preallocation = Preallocation::new(handles_max);
@@ -164,6 +149,7 @@ impl FileDisk {
             overwrites,
             inspected,
             pool,
+            steps: Arc::default(),
             era,
             backlog,
             journal: None,
@@ -178,26 +164,10 @@ impl FileDisk {
         FileDisk::start(layout, Report::first(inbox), 4, syncs).expect("threads start")
     }
 
-    /// A fence behind the jobs of the pool. Wait for it before you set the next one.
-    fn fence(&mut self) -> Fence {
-        Fence(Arc::downgrade(&std::mem::take(&mut self.era)))
-    }
-
     /// Forgets a log, and returns its folder.
     fn release(&mut self, log_id: LogId) -> Option<PathBuf> {
         self.forget(|name| name.log_id() == Some(log_id));
         self.layout.remove_log(log_id)
-    }
-
-    /// Has the pool do a chore, and report it as this operation.
-    fn chore(&self, id: DiskId, chore: impl Fn() -> io::Result<()> + Send + 'static) {
-        if let Err(Trouble::Failed(reason)) = self.hand(id, Job::Chore(Chore(Box::new(chore)))) {
-            self.report.failed(id, reason);
-        }
-    }
-
-    fn take(&mut self, operation: DiskOp) {
-        self.take_all([operation]);
     }
 
     /// Performs an operation, or keeps it until there is space.
@@ -212,6 +182,7 @@ impl FileDisk {
         if self.report.has_failed() {
             return true;
         }
+        self.steps.fetch_add(1, Relaxed);
         match self.perform(operation.id, &operation.action) {
             Ok(()) => {}
             Err(Trouble::NoRoom) => return false,
@@ -308,6 +279,7 @@ impl FileDisk {
         data: &[Bytes],
         is_awaited: bool,
     ) -> io::Result<(Arc<File>, Option<NewFile>, u64)> {
+        self.steps.fetch_add(1, Relaxed);
         let lock = self.overwrites.lock_of(name);
         let _no_repair = lock.as_deref().map(Mutex::lock);
         self.preallocation.before_append(name)?;
@@ -377,7 +349,16 @@ impl FileDisk {
     }
 
     fn hand(&self, id: DiskId, job: Job) -> Result<(), Trouble> {
-        self.pool.send((id, job, self.era.clone())).map_err(|_| Trouble::Failed("the disk's threads are gone".to_string()))
+        let era = self.era.clone();
+        let work = move |report: &Report| {
+            match (!report.has_failed()).then(|| run(&job)) {
+                Some(Ok(stage)) => report.all(std::iter::once((id, stage))),
+                Some(Err(error)) => report.failed(id, format!("{job:?}: {error}")),
+                None => {}
+            }
+            drop(era);
+        };
+        self.pool.try_run(work).then_some(()).ok_or_else(|| Trouble::Failed("the disk's threads are gone".to_string()))
     }
 
     fn forget(&mut self, is_meant: impl Fn(FileName) -> bool) {
@@ -402,6 +383,12 @@ impl FileDisk {
     fn expire(&mut self) {
         self.reads.expire();
         self.preallocation.expire(Instant::now);
+    }
+
+    /// Does what is due without an operation.
+    fn attend(&mut self) {
+        self.expire();
+        self.attend_journal();
     }
 
     fn end_round(&mut self) {
@@ -457,20 +444,6 @@ fn read_exact(file: &File, position: u64, length: u32) -> io::Result<Bytes> {
     Ok(data.into())
 }
 
-fn work(jobs: &Mutex<Receiver<(DiskId, Job, Arc<()>)>>, report: &Report) {
-    loop {
-        let next = jobs.lock().unwrap_or_else(PoisonError::into_inner).recv();
-        let Ok((id, job, _era)) = next else { return };
-        if report.has_failed() {
-            continue;
-        }
-        match run(&job) {
-            Ok(stage) => report.all(std::iter::once((id, stage))),
-            Err(error) => report.failed(id, format!("{job:?}: {error}")),
-        }
-    }
-}
-
 fn run(job: &Job) -> io::Result<DiskStage> {
     match job {
         Job::Inspect { path, position, length, doubts_cache } => {
@@ -480,7 +453,6 @@ fn run(job: &Job) -> io::Result<DiskStage> {
         }
         Job::Overwrite(overwrite) => overwrite.run()?,
         Job::SyncFolder(folder) => sync_folder(folder)?,
-        Job::Chore(Chore(chore)) => chore()?,
         Job::RemoveFolder { log_id, folder, parent } => {
             ignore_missing(layout::remove_log_files(*log_id, folder))?;
             sync_folder(parent)?;

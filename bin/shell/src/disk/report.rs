@@ -11,6 +11,7 @@ use ottla_core::input::Input;
 use ottla_net::{Inbox, Timing};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::thread::Thread;
 use std::time::Duration;
 
 /// Durations of fsyncs.
@@ -23,6 +24,8 @@ pub(super) struct Report {
     flushes: Flushes,
     gate: Arc<ReadGate>,
     first_error: Arc<OnceLock<String>>,
+    /// The folder's own thread, if it has one.
+    thread: Arc<OnceLock<Thread>>,
     /// `None` for the first folder.
     further: Option<Arc<Mutex<Failure>>>,
 }
@@ -38,12 +41,13 @@ pub(super) struct Failure {
 impl Report {
     /// For the first folder.
     pub fn first(inbox: Inbox) -> Report {
-        Report { inbox, flushes: Flushes::default(), gate: Arc::default(), first_error: Arc::default(), further: None }
+        let (flushes, gate, first_error, thread) = Default::default();
+        Report { inbox, flushes, gate, first_error, thread, further: None }
     }
 
     /// For a further folder of the same broker.
     pub fn further(&self) -> Report {
-        Report { gate: Arc::default(), first_error: Arc::default(), further: Some(Arc::default()), ..self.clone() }
+        Report { flushes: self.flushes(), further: Some(Arc::default()), ..Report::first(self.inbox.clone()) }
     }
 
     pub fn has_failed(&self) -> bool {
@@ -96,6 +100,30 @@ impl Report {
     /// Causes a round of the broker.
     pub fn wake(&self) {
         self.inbox.send(Input::Tick);
+    }
+
+    pub fn set_thread(&self, thread: Thread) {
+        self.thread.get_or_init(|| thread);
+    }
+
+    /// Wakes the thread that runs the folder: its own, or else the broker's.
+    pub fn wake_folder(&self) {
+        self.thread.get().map_or_else(|| self.wake(), Thread::unpark);
+    }
+
+    /// Causes a round of the broker, unless the folder runs within its rounds.
+    pub fn wake_from_folder(&self) {
+        if self.thread.get().is_some() {
+            self.wake();
+        }
+    }
+
+    /// Reports an operation as durable, or as failed.
+    pub fn finish(&self, id: DiskId, what: &str, result: std::io::Result<()>) {
+        match result {
+            Ok(()) => self.all(std::iter::once((id, DiskStage::Durable))),
+            Err(error) => self.failed(id, format!("{what}: {error}")),
+        }
     }
 
     /// A file was flushed; `since_start_s` are the seconds that the flusher runs.

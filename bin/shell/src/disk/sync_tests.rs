@@ -10,6 +10,7 @@ use ottla_core::random::Random;
 use ottla_net::{Inbox, InboxReceiver};
 use std::collections::BTreeSet;
 use std::sync::Condvar;
+use std::sync::mpsc::{Sender, channel};
 use std::time::Duration;
 
 const LOG: LogId = LogId(7);

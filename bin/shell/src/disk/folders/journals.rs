@@ -13,18 +13,23 @@ pub(super) const STOP_PATIENCE: Duration = Duration::from_millis(ottla_net::limi
 impl Folders {
     /// Gives each folder a journal of at most `bytes` (`ottla.journal.bytes`). With 0, they get none.
     #[must_use]
-    pub fn with_journals(self, bytes: usize, mark: MarkFormat) -> Folders {
-        Folders { journal_rules: (bytes > 0).then(|| (Rules::with_size(bytes), mark)), ..self }
+    pub fn with_journals(mut self, bytes: usize, mark: MarkFormat) -> Folders {
+        self.journal_rules = (bytes > 0).then(|| (Rules::with_size(bytes), mark));
+        self
     }
 
     pub(super) fn set_level(&mut self, level: u16) {
         let Some((rules, mark)) = self.journal_rules.take_if(|_| level >= JOURNAL_LEVEL) else { return };
         let first = self.places[0].spec.root.clone();
-        for disk in self.places.iter_mut().filter_map(|place| place.disk.as_mut()) {
+        for disk in self.disks_mut() {
             let first = first.clone();
-            let started = disk.start_journal(rules, move || mark(&first));
-            started.unwrap_or_else(|error| disk.report.broke(format!("its journal can't start: {error}")));
+            disk.tell(move |disk| {
+                let started = disk.start_journal(rules, move || mark(&first));
+                started.unwrap_or_else(|error| disk.report.broke(format!("its journal can't start: {error}")));
+            });
         }
+        // An answer from before says nothing about these journals.
+        self.exclusions.clear();
         // A move that began without a journal has not excluded its log, and its copy would lack the tail.
         if let Some(log_id) = self.moves.copying() {
             self.exclude(log_id);
@@ -33,14 +38,18 @@ impl Folders {
     }
 
     /// Keeps a log out of its folder's journal. True once its segments alone have all of it.
-    pub(super) fn exclude(&self, log_id: LogId) -> bool {
-        let disk = self.place_of(log_id).and_then(|place| self.places[place].disk.as_ref());
-        disk.and_then(|disk| disk.with_journal(|journal| journal.exclude(log_id))).unwrap_or(true)
+    pub(super) fn exclude(&mut self, log_id: LogId) -> bool {
+        let Some(disk) = self.place_of(log_id).and_then(|place| self.places[place].disk.as_mut()) else { return true };
+        let has_left =
+            move |disk: &mut FileDisk| disk.with_journal(|journal| journal.exclude(log_id)).unwrap_or(true).then_some(());
+        disk.poll(self.exclusions.entry(log_id).or_default(), has_left).is_some()
     }
 
     /// Ends [`Folders::exclude`].
-    pub(super) fn include(&self, log_id: LogId) {
-        self.disks().for_each(|(_, disk)| _ = disk.with_journal(|journal| journal.include(log_id)));
+    pub(super) fn include(&mut self, log_id: LogId) {
+        if self.exclusions.remove(&log_id).is_some() {
+            self.disks_mut().for_each(|disk| disk.tell(move |disk| _ = disk.with_journal(|journal| journal.include(log_id))));
+        }
     }
 }
 

@@ -15,11 +15,12 @@
 //!
 //! The behaviour follows KIP-113.
 
+use super::Folders;
 use super::copy::{Pass, Progress};
-use super::{Absent, Folders};
+use super::worker::{Question, Worker};
 use crate::disk::layout::{name_of, remove_log_files};
 use crate::disk::links::Link;
-use crate::disk::{Fence, Links, Report, ignore_missing, partitions_in, sync_folder};
+use crate::disk::{Fence, FileDisk, Links, Report, ignore_missing, partitions_in, sync_folder};
 use ottla_core::disk::{DiskAction, DiskOp, FileName};
 use ottla_core::ids::LogId;
 use ottla_core::input::Input;
@@ -55,6 +56,10 @@ struct Move {
     stale: SortedSet<FileName>,
     /// Operations of the log, from step 2 on.
     held: Option<Vec<DiskOp>>,
+    /// The new folder may still have to delete the copy of a cancelled move, which has the same path.
+    tidied: Option<Fence>,
+    /// Whether an operation of the log waits for space, once the others are durable.
+    has_backlog: Question<bool>,
     progress: Arc<Progress>,
     stage: Stage,
 }
@@ -106,6 +111,11 @@ impl Moves {
     #[cfg(test)]
     pub fn is_holding(&self) -> bool {
         self.running.as_ref().is_some_and(|running| running.held.is_some())
+    }
+
+    #[cfg(test)]
+    pub fn is_in_pass(&self) -> bool {
+        self.running.as_ref().is_some_and(|running| matches!(running.stage, Stage::Copying(_)))
     }
 
     #[cfg(test)]
@@ -166,6 +176,10 @@ impl Folders {
 
     /// The operator wants a log in this folder.
     pub(super) fn want_move(&mut self, log_id: LogId, to: usize) {
+        if let Some(creation) = self.creations.get_mut(&log_id) {
+            creation.move_to = Some(to);
+            return;
+        }
         if self.moves.wanted.get(&log_id).is_some_and(|(place, _)| *place == to) {
             return;
         }
@@ -174,9 +188,9 @@ impl Folders {
         let is_switching = self.moves.running.as_ref().is_some_and(|running| running.log_id == log_id && running.held.is_some());
         let Some((_, name)) = self.find(log_id).filter(|(from, _)| *from != to || is_switching) else { return };
         let copy = self.places[to].spec.root.join(FUTURE).join(name);
+        self.moves.wanted.insert(log_id, (to, copy.clone()));
         // The first pass tries again, and reports the error.
-        let _ = fs::create_dir_all(&copy);
-        self.moves.wanted.insert(log_id, (to, copy));
+        self.tell(to, move |_| _ = fs::create_dir_all(copy));
     }
 
     pub(super) fn cancel_move(&mut self, log_id: LogId) {
@@ -189,7 +203,7 @@ impl Folders {
                 running.progress.is_cancelled.store(true, Ordering::Relaxed)
             }
             // Only a move from before the start has files. If they stay, the next start begins it again.
-            Some(_) | None => _ = fs::remove_dir_all(copy),
+            Some(_) | None => self.tell(to, move |_| _ = fs::remove_dir_all(copy)),
         }
     }
 
@@ -198,8 +212,9 @@ impl Folders {
         let Some(mut running) = self.moves.running.take().or_else(|| self.begin_move()) else { return };
         let throttle = self.rules.move_bytes_per_second.filter(|_| running.held.is_none());
         running.progress.bytes_per_second.store(throttle.unwrap_or(u64::MAX), Ordering::Relaxed);
+        let mut released = None;
         let outcome = match &running.stage {
-            Stage::Fenced(..) => self.begin_pass(&mut running).err().map(Err),
+            Stage::Fenced(..) => self.begin_pass(&mut running, &mut released).err().map(Err),
             Stage::Copying(outcome) | Stage::Switching(outcome) | Stage::Deleting(outcome) => outcome.try_recv().ok(),
         };
         let ended = match (&running.stage, outcome) {
@@ -210,7 +225,7 @@ impl Folders {
         };
         let held = ended.and_then(|outcome| self.end_move(&mut running, outcome.err()));
         self.moves.running = Some(running);
-        if let Some(held) = held {
+        if let Some(held) = held.or(released) {
             self.dispatch(held);
         }
     }
@@ -229,10 +244,16 @@ impl Folders {
             self.places[from].spec.path,
             self.places[to].spec.path
         );
-        let disk = self.disk(from);
-        disk.preallocation.pause(log_id).unwrap_or_else(|error| disk.report.broke(format!("{name} can't be truncated: {error}")));
+        let (disk, shown) = (self.disk(from), name.clone());
+        disk.tell(move |disk| {
+            disk.preallocation
+                .pause(log_id)
+                .unwrap_or_else(|error| disk.report.broke(format!("{shown} can't be truncated: {error}")));
+        });
         let stage = Stage::Fenced(disk.fence(), None);
-        Some(Move { log_id, name, from, to, stale: SortedSet::new(), held: None, progress: Arc::default(), stage })
+        let tidied = self.places[to].disk.as_mut().map(Worker::barrier);
+        let (stale, held, has_backlog, progress) = Default::default();
+        Some(Move { log_id, name, from, to, stale, held, tidied, has_backlog, progress, stage })
     }
 
     /// Fails if the move can't go on.
@@ -252,23 +273,28 @@ impl Folders {
         self.check(running)?;
         let disk = self.disk(running.from);
         let stale = std::mem::take(&mut running.stale);
-        let stale: SortedSet<String> =
-            stale.into_iter().filter_map(|file| disk.layout.path(file)).map(|path| name_of(&path)).collect();
-        // An append that waits for space would go to the old folder later.
-        if behind <= REST_BYTES_MAX && stale.is_empty() && !disk.backlog.has(Some(running.log_id)) {
+        let stale: SortedSet<String> = stale.into_iter().map(|file| file.base_name()).collect();
+        if behind <= REST_BYTES_MAX && stale.is_empty() {
             running.held = Some(Vec::new());
         }
         running.stage = Stage::Fenced(disk.fence(), Some(stale));
-        self.inbox.send(Input::Tick);
         Ok(())
     }
 
-    /// Begins a pass as soon as the operations before its fence are complete.
-    fn begin_pass(&mut self, running: &mut Move) -> io::Result<()> {
+    /// Begins a pass as soon as the operations before its fence are complete. If it can't be the last one after all, the log's
+    /// waiting operations are `released`.
+    fn begin_pass(&mut self, running: &mut Move, released: &mut Option<Vec<DiskOp>>) -> io::Result<()> {
         let Stage::Fenced(fence, stale) = &running.stage else { unreachable!("each pass begins at a fence") };
-        let disk = self.places[running.from].disk.as_ref();
-        if !fence.is_passed() || running.held.is_some() && disk.is_some_and(|disk| disk.flusher.is_busy_with(running.log_id)) {
+        if !fence.is_passed() || !running.tidied.as_ref().is_none_or(Fence::is_passed) {
             return Ok(());
+        }
+        if let Some(disk) = self.places[running.from].disk.as_mut().filter(|_| running.held.is_some()) {
+            let log_id = running.log_id;
+            let question =
+                move |disk: &mut FileDisk| (!disk.flusher.is_busy_with(log_id)).then(|| disk.backlog.has(Some(log_id)));
+            let Some(has_backlog) = disk.poll(&mut running.has_backlog, question) else { return Ok(()) };
+            // An append that waits for space would go to the old folder later.
+            *released = running.held.take_if(|_| has_backlog);
         }
         // After the wait, because one of those operations may have failed.
         self.check(running)?;
@@ -293,7 +319,7 @@ impl Folders {
     /// Ends a move, with an error if the log stays where it is. Returns the operations that have waited.
     fn end_move(&mut self, running: &mut Move, error: Option<io::Error>) -> Option<Vec<DiskOp>> {
         let Move { log_id, name, from, to, .. } = &*running;
-        self.places[*from].disk.iter_mut().for_each(|disk| disk.preallocation.resume());
+        self.tell(*from, |disk| disk.preallocation.resume());
         self.include(*log_id);
         let is_cancelled = running.progress.is_cancelled.load(Ordering::Relaxed);
         if !is_cancelled {
@@ -328,14 +354,9 @@ impl Folders {
     fn settle(&mut self, log_id: LogId, name: &str, from: usize, to: usize) {
         self.are_logs_new = true;
         self.absent.remove(&log_id);
-        if let Some(disk) = &mut self.places[from].disk {
-            disk.release(log_id);
-        }
-        if let Some(disk) = &mut self.places[to].disk {
-            return disk.layout.adopt(log_id, name);
-        }
-        self.absent.insert(log_id, Absent { name: name.to_owned(), is_from_start: false });
-        self.abandon(vec![log_id], []);
+        self.places[from].logs.remove(&log_id);
+        self.tell(from, move |disk| _ = disk.release(log_id));
+        self.adopt(log_id, name, to);
     }
 
     fn in_thread(&self, work: impl FnOnce() -> io::Result<u64> + Send + 'static) -> Outcome {

@@ -2,8 +2,10 @@
 
 mod journals;
 mod races;
+mod stalls;
 
 use super::*;
+use crate::disk::links::Link;
 use crate::disk::tests::next;
 use crate::disk::{META, partitions_in};
 use crate::scratch::Scratch;
@@ -29,6 +31,7 @@ struct Fixture {
     /// The last stage of each operation, and the news.
     done: SortedMap<DiskId, DiskStage>,
     news: Vec<FolderNews>,
+    room: ottla_core::disk::RoomReport,
 }
 
 impl Fixture {
@@ -38,8 +41,9 @@ impl Fixture {
 
     fn on(scratch: [Scratch; 3], reserve: u64) -> Fixture {
         let (sender, inbox) = Inbox::new();
-        let folders = Folders::of_test(&scratch.each_ref().map(Scratch::path), sender, reserve);
-        Fixture { folders, inbox, scratch, issued: 0, done: SortedMap::new(), news: Vec::new() }
+        let folders =
+            Folders::of_test(&scratch.each_ref().map(Scratch::path), sender, reserve).with_threads().expect("threads start");
+        Fixture { folders, inbox, scratch, issued: 0, done: SortedMap::new(), news: Vec::new(), room: Default::default() }
     }
 
     /// With one log of three bytes in this folder.
@@ -93,7 +97,8 @@ impl Fixture {
                         assert!(stage != DiskStage::Abandoned || !self.news.is_empty(), "the news come first");
                         assert_eq!(self.done.insert(id, stage), None, "an operation completes once");
                     }
-                    Input::Folders(FolderNews::Room(_) | FolderNews::Places(_)) => {}
+                    Input::Folders(FolderNews::Room(room)) => self.room = room,
+                    Input::Folders(FolderNews::Places(_)) => {}
                     Input::Folders(news) => self.news.push(news),
                     other @ (Input::Opened { .. }
                     | Input::Closed { .. }
@@ -122,6 +127,7 @@ impl Fixture {
 
     /// The files of the log as the next start finds them.
     fn found(&self) -> SortedMap<FileName, Vec<u8>> {
+        self.folders.disks().for_each(|(_, disk)| drop(disk.settled()));
         let (layout, inventory) = Layout::scan(self.root(0)).expect("readable");
         let read = |file| fs::read(layout.path(file).expect("it was found")).expect("readable");
         inventory.files.iter().map(|(file, _)| (*file, read(*file))).collect()
@@ -180,7 +186,7 @@ fn a_busy_log_moves_without_its_zeros() {
     burst(&mut fixture);
     assert!(fixture.found()[&segment(LOG, 1)].ends_with(&[0]), "the segment is written ahead");
     fixture.folders.order(FolderOrder::Move(LOG, 2));
-    fixture.folders.attend();
+    fixture.until(|fixture| fixture.folders.moves.copying().is_some());
     burst(&mut fixture);
     fixture.finish_moves();
     assert_eq!(fixture.traces(), [2]);
@@ -264,7 +270,7 @@ fn a_start_believes_the_link_and_goes_on_with_a_move() {
     let mut fixture = Fixture::with_log_in(1);
     fixture.folders.order(FolderOrder::Move(LOG, 2));
     // What crashes leave: an old copy, a complete copy without its link, and a copy that has wrong bytes.
-    let file = fixture.folders.disk(1).path(segment(LOG, 1)).map(|path| name_of(&path)).expect("it has a folder");
+    let file = fixture.folders.disk(1).settled().path(segment(LOG, 1)).map(|path| name_of(&path)).expect("it has a folder");
     for folder in
         [fixture.root(0).join(NAME), fixture.root(2).join(NAME), fixture.root(2).join("future").join(NAME).join("files")]
     {
@@ -382,6 +388,7 @@ fn a_stop_notices_a_failure_of_any_folder() {
         // Takes a further folder offline, as during the handover. Then the operator sends a second signal.
         fixture.folders.attend();
         fixture.folders.begin_stop();
-        assert_eq!(fixture.folders.is_synced(), Err(format!("in {}, a test", fixture.root(place).display())));
+        let failed = Err(format!("in {}, a test", fixture.root(place).display()));
+        fixture.until(|fixture| fixture.folders.is_synced() == failed);
     }
 }

@@ -98,13 +98,13 @@ fn a_failed_folder_keeps_its_journal_and_replays_it_only_into_its_own_segments()
 #[test]
 fn a_stop_deletes_the_journal_unless_that_takes_too_long() {
     let mut fixture = Fixture::with_tail_in(1);
-    fixture.folders.begin_stop();
-    let disk = fixture.folders.disk(1);
-    assert!(!disk.is_at_rest(STOP_PATIENCE / 2));
-    while !disk.flusher.is_idle() {
+    let disk = fixture.folders.disk(1).settled();
+    while !disk.flusher.is_idle() || disk.with_journal(|journal| journal.is_writing()) == Some(true) {
         std::thread::yield_now();
     }
-    assert!(disk.is_at_rest(STOP_PATIENCE));
+    assert!(!disk.is_at_rest(STOP_PATIENCE / 2) && disk.is_at_rest(STOP_PATIENCE));
+    drop(disk);
+    fixture.folders.begin_stop();
     fixture.until(|fixture| fixture.folders.is_synced() == Ok(true) && !has_journal(fixture.root(1)));
     assert_eq!(fixture.found()[&segment(LOG, 1)], b"abcdef");
 }

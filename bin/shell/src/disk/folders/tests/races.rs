@@ -12,7 +12,7 @@ impl Fixture {
         self.folders.order(FolderOrder::Move(LOG, 2));
         let mut job = Arc::default();
         wait(|| {
-            job = self.folders.disk(1).era.clone();
+            job = self.folders.disk(1).settled().era.clone();
             self.folders.attend();
             self.folders.moves.is_holding()
         });
@@ -61,7 +61,7 @@ impl Syncs for FailingSyncs {
 fn a_move_copies_a_file_again_that_was_truncated_and_has_its_old_length() {
     let (mut fixture, file) = (Fixture::with_log_in(1), segment(LOG, 1));
     fixture.folders.order(FolderOrder::Move(LOG, 2));
-    fixture.folders.attend();
+    fixture.until(|fixture| fixture.folders.moves.is_in_pass());
     wait(|| fixture.folders.moves.arriving(2)[&LOG] == 3);
     fixture.submit(DiskAction::Truncate { file, length: 1 });
     wait(|| fixture.found()[&file] == b"a");
@@ -85,8 +85,9 @@ fn a_cancelled_move_releases_the_operations_that_wait() {
 #[test]
 fn a_log_stays_if_its_last_fsync_fails() {
     let (mut fixture, gate) = (Fixture::with_log_in(1), Arc::new(Mutex::new(())));
-    let (disk, closed) = (fixture.folders.disk(1), gate.lock());
+    let (mut disk, closed) = (fixture.folders.disk(1).settled(), gate.lock());
     disk.flusher = Flusher::start(disk.report.clone(), 4, Box::new(FailingSyncs(gate.clone()))).expect("threads start");
+    drop(disk);
     fixture.submit(append(segment(LOG, 1), 3, b"d"));
     drop(fixture.hold());
     let held = fixture.submit(append(segment(LOG, 1), 4, b"e"));
