@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 const PATIENCE: Duration = Duration::from_millis(10);
 /// Reads are whole again so long after the last fsync.
 const MEMORY: Duration = Duration::from_millis(200);
-const PIECE_BYTES_MIN: u32 = 64 << 10;
+const PIECE_BYTES_MIN: u32 = 256 << 10;
 const PIECE_BYTES_MAX: u32 = 1 << 20;
 /// A piece has so many bytes for each microsecond of a fast fsync. A device with slow fsyncs needs long for each read too, and small
 /// pieces would waste it.
@@ -139,7 +139,7 @@ mod tests {
     fn pieces_grow_with_the_fastest_fsync_and_end_after_the_last_one() {
         let (mut state, start) = (State::default(), Instant::now());
         assert_eq!(state.piece_bytes(start), None);
-        for (steps, bytes) in [(1000, PIECE_BYTES_MAX), (20, 256_000), (1, PIECE_BYTES_MIN), (100, PIECE_BYTES_MIN)] {
+        for (steps, bytes) in [(1000, PIECE_BYTES_MAX), (40, 512_000), (1, PIECE_BYTES_MIN), (100, PIECE_BYTES_MIN)] {
             state.fsyncs = 1;
             state.end_fsync(start, start + STEP * steps);
             assert_eq!(state.piece_bytes(start + STEP * steps), Some(bytes));

@@ -15,6 +15,7 @@ use ottla_core::log::CheckedBlock;
 use std::fs::File;
 use std::io;
 use std::ops::Range;
+use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -23,6 +24,9 @@ use std::thread;
 /// A folder has one `read` thread for two cores, up to this number.
 const CACHE_THREADS_MAX: usize = 4;
 const DEVICE_THREADS: usize = 4;
+/// Beside fsyncs, a thread loads so many further reads of at most this size ahead.
+const AHEAD_READS: u32 = 3;
+const AHEAD_READ_BYTES_MAX: u32 = 1 << 20;
 
 /// The threads. They end when this is dropped.
 #[derive(Debug)]
@@ -171,10 +175,14 @@ impl Shared {
     fn serve_device(&self, reads: &Mutex<Receiver<Read>>) {
         let next = || reads.lock().unwrap_or_else(PoisonError::into_inner).recv().ok();
         for read in std::iter::from_fn(next).filter(|_| !self.report.has_failed()) {
-            match self.stored(&read).or_else(|error| read_around_damage(&read, error)) {
+            let gated = self.open_gated(&read);
+            let stored = gated.as_ref().map_or_else(|| self.stored(&read), |file| self.through_gate(file, &read));
+            match stored.or_else(|error| read_around_damage(&read, error)) {
                 Ok(data) => {
                     let checked = CheckedBlock::new(data.clone()).read(0..data.len()).unwrap_or_else(|| data.into());
                     self.report.all(std::iter::once((read.id, DiskStage::Read(checked))));
+                    // An idle thread holds the lock. Without one, other reads may be waiting.
+                    gated.iter().filter(|_| reads.try_lock().is_err()).for_each(|file| self.load_ahead(file, &read));
                 }
                 Err(error) => {
                     let (path, position) = (read.source.path.display(), read.position);
@@ -184,17 +192,41 @@ impl Shared {
         }
     }
 
+    /// The file of a read that has to yield to fsyncs.
+    fn open_gated(&self, read: &Read) -> Option<Arc<File>> {
+        self.report.gate().piece_bytes().filter(|_| !read.is_cold)?;
+        // This brings the path into the kernel's cache.
+        self.open(&read.source).ok()?;
+        // Where the kernel can't tell old records from cached ones, the gate would hold up all consumers.
+        open_cached(&read.source.path).filter(can_read_cached).map(without_read_ahead)
+    }
+
+    fn through_gate(&self, file: &File, read: &Read) -> io::Result<Bytes> {
+        let mut result = Ok(());
+        let data = self.buffers.fill(read.length as usize, |buffer| {
+            result = in_pieces(self.report.gate(), read.length, |at, length| {
+                file.read_exact_at(&mut buffer[at as usize..][..length as usize], read.position + u64::from(at))
+            });
+            buffer.len()
+        });
+        result.map(|()| data)
+    }
+
+    /// Brings the bytes after a read into the page cache, while the consumer receives its records.
+    fn load_ahead(&self, file: &File, read: &Read) {
+        // It ends at the end of the file. The read that needs these bytes reports any other error.
+        let _ = in_pieces(self.report.gate(), AHEAD_READS * read.length.min(AHEAD_READ_BYTES_MAX), |at, length| {
+            let position = read.range().end + u64::from(at);
+            read_ahead(file, position, length);
+            file.read_exact_at(&mut [0], position + u64::from(length) - 1)
+        });
+    }
+
     fn stored(&self, read: &Read) -> io::Result<Bytes> {
-        let (file, gate) = (self.open(&read.source)?, self.report.gate());
+        let file = self.open(&read.source)?;
         if read.is_cold {
             let data = uncached::read(&file, read.position, read.length);
             return data.map_or_else(|| read_exact(&file, read.position, read.length), Ok);
-        }
-        // Where the kernel can't tell old records from cached ones, the gate would hold up all consumers.
-        if gate.piece_bytes().is_some()
-            && let Some(file) = open_cached(&read.source.path).filter(can_read_cached).map(without_read_ahead)
-        {
-            return in_pieces(gate, read.length, |at, length| read_exact(&file, read.position + u64::from(at), length));
         }
         let data = read_exact(&file, read.position, read.length)?;
         read_ahead(&file, read.range().end, read.length);
@@ -218,14 +250,14 @@ fn without_read_ahead(file: File) -> Arc<File> {
 }
 
 /// Gets `length` bytes through the gate. `read` takes the start and the length of a piece.
-pub(super) fn in_pieces(gate: &ReadGate, length: u32, mut read: impl FnMut(u32, u32) -> io::Result<Bytes>) -> io::Result<Bytes> {
-    let (mut data, mut at) = (Vec::with_capacity(length as usize), 0);
+pub(super) fn in_pieces(gate: &ReadGate, length: u32, mut read: impl FnMut(u32, u32) -> io::Result<()>) -> io::Result<()> {
+    let mut at = 0;
     while at < length {
         let piece = gate.piece_bytes().unwrap_or(length).min(length - at);
-        data.extend_from_slice(&gate.pass(|| read(at, piece))?);
+        gate.pass(|| read(at, piece))?;
         at += piece;
     }
-    Ok(data.into())
+    Ok(())
 }
 
 /// Completes a read that has failed because a file of a log is damaged.

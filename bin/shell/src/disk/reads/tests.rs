@@ -128,15 +128,16 @@ fn a_truncation_discards_the_block_that_was_read_ahead() {
 fn a_read_has_small_pieces_only_beside_fsyncs() {
     let (gate, content) = (ReadGate::default(), (0..=250).cycle().take(1_000_000).collect::<Bytes>());
     let pieces = || {
-        let mut count = 0;
-        let data = readers::in_pieces(&gate, 1_000_000, |at, length| {
+        let (mut count, mut data) = (0, Vec::new());
+        let read = readers::in_pieces(&gate, 1_000_000, |at, length| {
             count += 1;
-            Ok(content.slice(at as usize..(at + length) as usize))
+            data.extend(content.slice(at as usize..(at + length) as usize));
+            Ok(())
         });
-        assert!(data.is_ok_and(|data| data == content));
+        assert!(read.is_ok() && data == content);
         count
     };
     assert_eq!(pieces(), 1);
     let _fsync = gate.fsync();
-    assert_eq!(pieces(), 16);
+    assert_eq!(pieces(), 4);
 }
