@@ -74,6 +74,10 @@ impl Generations {
         self.active.header.bytes
     }
 
+    pub fn has_checkpoint(&self) -> bool {
+        self.step != Step::Free
+    }
+
     pub fn is_empty(&self) -> bool {
         self.step == Step::Free && self.active.files.is_empty()
     }

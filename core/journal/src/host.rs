@@ -12,6 +12,10 @@ pub trait Host {
     fn perform(&mut self, operation: DiskOp);
     /// Whether an append to this log that went to [`Host::perform`] is not in the page cache yet.
     fn is_behind(&self, log_id: LogId) -> bool;
+    /// Whether this segment waits for an fsync that has not begun, and would also cover a further append.
+    fn will_sync(&self, _file: FileName) -> bool {
+        false
+    }
     /// Appends to a segment in the page cache, at once and without an fsync. False if the volume is full. The host then frees
     /// the space that it has kept for the tails, and the journal writes them before any other append can take it.
     fn write(&mut self, file: FileName, position: u64, data: &[Bytes]) -> bool;

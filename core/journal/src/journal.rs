@@ -103,6 +103,12 @@ impl Journal {
         self.generations.as_ref().is_some_and(Generations::is_writing)
     }
 
+    /// Whether a checkpoint is between two chores. If not, the end of a frame needs no [`Journal::attend`].
+    #[must_use]
+    pub fn is_between_chores(&self) -> bool {
+        self.chore.is_none() && self.generations.as_ref().is_some_and(Generations::has_checkpoint)
+    }
+
     /// Keeps a log out of the journal, because the host is about to move or delete it. True once the segments alone have all of it.
     pub fn exclude(&mut self, log_id: LogId) -> bool {
         self.excluded.insert(log_id);
@@ -150,6 +156,9 @@ impl Journal {
         }
         self.is_wanted = true;
         let bytes = encoded_length(file, position, length);
+        if self.is_better_alone(file, length, host) {
+            return Some(operation);
+        }
         if position == 0 || self.excluded.contains(&log_id) || host.is_behind(log_id) || !self.make_space(bytes, host) {
             return Some(operation);
         }
@@ -169,6 +178,12 @@ impl Journal {
         generations.push(log_id, Entry { id, file, position, data }, bytes, is_awaited);
         self.checkpoint_at_us.get_or_insert(self.now_us + self.rules.checkpoint_us);
         None
+    }
+
+    /// Whether an append should be written only once.
+    fn is_better_alone(&self, file: FileName, length: usize, host: &dyn Host) -> bool {
+        let queued_bytes = self.generations.as_ref().map_or(0, Generations::queued_bytes);
+        self.rules.is_large_behind(queued_bytes, length) || self.rules.may_join_fsync(length) && host.will_sync(file)
     }
 
     /// Whether the journal can take an entry of this size, if need be in its other file.

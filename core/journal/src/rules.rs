@@ -52,6 +52,17 @@ impl Rules {
         }
     }
 
+    /// Whether an append gets its own fsync although it is below `large_bytes`. While many bytes wait for the journal, the disk's
+    /// bandwidth counts for more than its fsyncs.
+    pub(crate) fn is_large_behind(&self, queued_bytes: usize, length: usize) -> bool {
+        queued_bytes / 8 >= self.large_bytes && length >= self.large_bytes / 8 * 3
+    }
+
+    /// Whether an append joins an fsync that its segment gets anyway. A smaller one costs less in a tail.
+    pub(crate) fn may_join_fsync(&self, length: usize) -> bool {
+        length >= self.piece_bytes / 8
+    }
+
     /// The most bytes that wait in memory for their segments, beside a journal file of this size.
     #[must_use]
     pub fn tail_bytes_max(file_bytes: usize) -> usize {

@@ -18,6 +18,7 @@ struct Memory {
     pieces: Vec<usize>,
     written: usize,
     chore: Option<Chore>,
+    dirty: Option<FileName>,
     is_full: bool,
     has_ballast: bool,
 }
@@ -28,6 +29,9 @@ impl Host for Memory {
     }
     fn is_behind(&self, _: LogId) -> bool {
         false
+    }
+    fn will_sync(&self, file: FileName) -> bool {
+        self.dirty == Some(file)
     }
     fn write(&mut self, _: FileName, _: u64, data: &[Bytes]) -> bool {
         let has_space = !self.is_full;
@@ -144,6 +148,33 @@ fn large_appends_and_those_to_two_partitions_are_written_once() {
     fixture.commit();
     (0..40).for_each(|number| fixture.append(1 + number % 2, 100));
     assert_eq!(fixture.commit(), 0);
+}
+
+#[test]
+fn behind_a_long_queue_appends_of_medium_size_are_written_once() {
+    let mut fixture = Fixture::new(real());
+    (1..=20).for_each(|log| fixture.append(log, 64 << 10));
+    fixture.append(21, 16 << 10);
+    assert_eq!((fixture.commit(), fixture.host.performed.len()), (1, 4));
+    fixture.append(1, 64 << 10);
+    assert_eq!((fixture.commit(), fixture.host.performed.len()), (1, 4), "the queue is short again");
+}
+
+#[test]
+fn an_append_joins_the_next_fsync_of_its_segment_after_the_tail() {
+    let mut fixture = Fixture::new(Rules { busy_appends: 0, ..real() });
+    fixture.host.dirty = Some(segment(1));
+    [(1, 100), (1, 16_000), (2, 16_001)].into_iter().for_each(|(log, length)| fixture.append(log, length));
+    assert_eq!((fixture.host.pieces.as_slice(), fixture.host.performed.len()), (&[100, 16_001][..], 1));
+}
+
+#[test]
+fn the_host_can_tell_that_a_checkpoint_waits_for_a_frame() {
+    let mut fixture = Fixture::new(real());
+    fixture.append(1, 100);
+    assert!(!fixture.journal.is_between_chores());
+    fixture.journal.attend(real().checkpoint_us, &mut fixture.host);
+    assert!(fixture.host.chore.is_none() && fixture.journal.is_between_chores());
 }
 
 #[test]

@@ -290,6 +290,12 @@ impl Host for SimDisk {
             || self.damaged_bytes > 0 && self.is_shortened()
     }
 
+    fn will_sync(&self, file: FileName) -> bool {
+        // Each simulated append has an fsync of its own. If all could be joined, a busy log would never return to the journal.
+        self.journal.steps.is_multiple_of(4)
+            && self.pending.values().any(|op| matches!(op.action, DiskAction::Append { file: other, .. } if other == file))
+    }
+
     fn write(&mut self, file: FileName, position: u64, data: &[Bytes]) -> bool {
         let SimJournal { now, has_ballast, ref mut refused_at, .. } = self.journal;
         if now < self.full_until && !(has_ballast && refused_at.replace(now) == Some(now)) {

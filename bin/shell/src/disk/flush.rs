@@ -19,7 +19,7 @@ mod others;
 pub(super) use others::OtherSyncs;
 
 use super::Report;
-use super::whole_volume::{FILES_MIN, WholeVolume, is_cheap, is_cheap_beside};
+use super::whole_volume::{FILES_MIN, WholeVolume, is_cheap, is_cheap_beside, suits_checkpoint};
 use ottla_core::disk::{DiskStage, FileName};
 use ottla_core::ids::{DiskId, LogId};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -86,7 +86,7 @@ impl Syncs for Kernel {
         !crate::trouble::is_allowed() && is_cheap(files.min(WHOLE_FILES_MAX)) && self.0.sync()
     }
     fn checkpoint(&self, files: usize, bytes: usize) -> bool {
-        files >= FILES_MIN && !crate::trouble::is_allowed() && is_cheap_beside(files, bytes) && self.0.sync()
+        suits_checkpoint(files, bytes) && !crate::trouble::is_allowed() && is_cheap_beside(files, bytes) && self.0.sync()
     }
     fn closed_files(&self) -> io::Result<()> {
         self.0.sync_or_fail()
@@ -239,6 +239,11 @@ impl Flusher {
     pub fn is_busy_with(&self, log_id: LogId) -> bool {
         let state = self.shared.state.lock().unwrap_or_else(PoisonError::into_inner);
         state.dirty.keys().chain(&state.syncing).any(|name| name.log_id() == Some(log_id))
+    }
+
+    /// Whether a file waits for its next fsync.
+    pub fn is_dirty(&self, name: FileName) -> bool {
+        self.shared.state.lock().unwrap_or_else(PoisonError::into_inner).dirty.contains_key(&name)
     }
 
     /// Whether no file waits for an fsync, and none is running.

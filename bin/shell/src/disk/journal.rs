@@ -18,11 +18,11 @@ use counts::JOURNAL_COUNTS;
 use files::{Buffer, JournalFiles};
 use ottla_core::disk::{DiskOp, DiskStage, FileName};
 use ottla_core::ids::{DiskId, LogId};
-use ottla_journal::{Chore, Host, Journal, Rules};
+use ottla_journal::{Chore, Frame, Host, Journal, Rules};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::mpsc::{Receiver, Sender, channel};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 use std::{io, thread};
 
@@ -37,13 +37,14 @@ pub type MarkFormat = fn(&Path) -> io::Result<()>;
 pub(super) struct FolderJournal {
     shared: Arc<Shared>,
     jobs: Sender<Job>,
+    /// Wakes the thread `journal`, with its next frame if a client waits for that. So it can begin without the lock.
+    frames: Sender<Option<Frame>>,
     start: Instant,
 }
 
 #[derive(Debug)]
 struct Shared {
     state: Mutex<State>,
-    has_frame: Condvar,
     files: JournalFiles,
     syncs: OtherSyncs,
     handles: Arc<Mutex<Handles>>,
@@ -72,10 +73,22 @@ impl Shared {
     }
 }
 
+impl FolderJournal {
+    fn call_writer(&self, state: &mut State) {
+        let frame = match (state.writer, state.journal.is_awaited()) {
+            (Writer::Idle | Writer::Resting, Some(true)) => state.journal.next_frame(),
+            (Writer::Idle, Some(false)) => None,
+            (Writer::Busy, _) | (Writer::Resting, Some(false)) | (_, None) => return,
+        };
+        state.writer = if frame.is_some() { Writer::Busy } else { Writer::Resting };
+        // The thread ends only after a failure, which is reported.
+        let _ = self.frames.send(frame);
+    }
+}
+
 impl Drop for FolderJournal {
     fn drop(&mut self) {
         self.shared.lock().is_dropped = true;
-        self.shared.has_frame.notify_one();
     }
 }
 
@@ -83,16 +96,16 @@ impl FileDisk {
     /// Gives the folder a journal. The start has replayed and deleted the one before. `mark` runs before its files are created.
     pub(super) fn start_journal(&mut self, rules: Rules, mark: impl Fn() -> io::Result<()> + Send + 'static) -> io::Result<()> {
         let shared = Arc::new(Shared {
-            state: Mutex::new(State { journal: Journal::new(rules), writer: Writer::Busy, is_dropped: false }),
-            has_frame: Condvar::new(),
+            state: Mutex::new(State { journal: Journal::new(rules), writer: Writer::Idle, is_dropped: false }),
             files: JournalFiles::new(self.layout.root()),
             syncs: self.flusher.for_others(),
             handles: self.handles.clone(),
             report: self.report.clone(),
         });
         let ((jobs, waiting), for_frames, for_chores) = (channel(), shared.clone(), shared.clone());
-        let journal = FolderJournal { shared, jobs, start: Instant::now() };
-        thread::Builder::new().name("journal".to_owned()).spawn(move || write_frames(&for_frames))?;
+        let (frames, calls) = channel();
+        let journal = FolderJournal { shared, jobs, frames, start: Instant::now() };
+        thread::Builder::new().name("journal".to_owned()).spawn(move || write_frames(&for_frames, &calls))?;
         thread::Builder::new().name("checkpoint".to_owned()).spawn(move || do_chores(&for_chores, waiting, mark))?;
         self.journal = Some(journal);
         Ok(())
@@ -122,17 +135,14 @@ impl FileDisk {
         let Some(folder) = self.journal.take_if(|_| !self.report.has_failed()) else { return };
         let now_us = u64::try_from(folder.start.elapsed().as_micros()).unwrap_or(u64::MAX);
         let mut state = folder.shared.lock();
+        // First, so that the disk writes the frame while this thread writes tails.
+        folder.call_writer(&mut state);
         if state.journal.attend(now_us, &mut Segments { disk: self, folder: &folder, is_in_round: false }) == Some(now_us) {
             self.report.wake_folder();
         }
         self.is_journal_stuck = state.journal.is_stuck();
-        if let (Writer::Idle, Some(_)) | (Writer::Resting, Some(true)) = (state.writer, state.journal.is_awaited()) {
-            state.writer = Writer::Busy;
-            drop(state);
-            folder.shared.has_frame.notify_one();
-        } else {
-            drop(state);
-        }
+        folder.call_writer(&mut state);
+        drop(state);
         self.journal = Some(folder);
     }
 }
@@ -155,6 +165,10 @@ impl Host for Segments<'_> {
 
     fn is_behind(&self, log_id: LogId) -> bool {
         self.disk.backlog.has(Some(log_id)) || self.disk.report.has_failed()
+    }
+
+    fn will_sync(&self, file: FileName) -> bool {
+        self.disk.flusher.is_dirty(file)
     }
 
     fn write(&mut self, file: FileName, position: u64, data: &[Bytes]) -> bool {
@@ -185,30 +199,48 @@ impl Host for Segments<'_> {
     }
 }
 
-fn write_frames(shared: &Shared) {
-    let mut buffer = Buffer::default();
-    loop {
+/// Waits for the next frame. `None` if the journal is dropped.
+fn wait_for_frame(shared: &Shared, calls: &Receiver<Option<Frame>>, is_resting: bool) -> Option<Frame> {
+    if !is_resting && let Some(frame) = calls.recv().ok()? {
+        return Some(frame);
+    }
+    calls.recv_timeout(REST).unwrap_or_else(|_| {
         let mut state = shared.lock();
-        while state.journal.is_awaited().is_none() && !state.is_dropped {
-            state.writer = Writer::Idle;
-            state = shared.has_frame.wait(state).unwrap_or_else(PoisonError::into_inner);
-        }
-        if state.journal.is_awaited() == Some(false) {
-            state.writer = Writer::Resting;
-            state = shared.has_frame.wait_timeout(state, REST).unwrap_or_else(PoisonError::into_inner).0;
-        }
         state.writer = Writer::Busy;
-        let Some(frame) = state.journal.next_frame().filter(|_| !state.is_dropped && !shared.report.has_failed()) else { return };
-        drop(state);
+        // A call may have come since the end of the rest.
+        calls.try_recv().unwrap_or_else(|_| state.journal.next_frame()).filter(|_| !state.is_dropped)
+    })
+}
+
+/// Completes a frame, and waits for the next one.
+fn frame_after(shared: &Shared, calls: &Receiver<Option<Frame>>) -> Option<Frame> {
+    let mut state = shared.lock();
+    state.journal.frame_done();
+    if state.journal.is_between_chores() {
+        shared.report.wake_folder();
+    }
+    let is_awaited = state.journal.is_awaited();
+    state.writer = match is_awaited {
+        Some(true) => return state.journal.next_frame().filter(|_| !state.is_dropped),
+        Some(false) => Writer::Resting,
+        None => Writer::Idle,
+    };
+    drop(state);
+    wait_for_frame(shared, calls, is_awaited.is_some())
+}
+
+fn write_frames(shared: &Shared, calls: &Receiver<Option<Frame>>) {
+    let (mut buffer, mut next) = (Buffer::default(), wait_for_frame(shared, calls, false));
+    while let Some(frame) = next.filter(|_| !shared.report.has_failed()) {
         let sectors = buffer.aligned(frame.bytes());
         frame.write(sectors);
         if let Err(error) = shared.files.write_frame(frame.file(), frame.position, sectors, &shared.syncs) {
             return shared.report.broke(format!("{} can't be flushed: {error}", shared.files.path(frame.file()).display()));
         }
         JOURNAL_COUNTS.appends.fetch_add(frame.entries.len() as u64, Relaxed);
-        // First, so that the round that these completions cause finds the frame complete.
-        shared.lock().journal.frame_done();
-        shared.report.durable(frame.entries.iter().map(|entry| entry.id).collect());
+        // Before the lock, which the folder's thread holds while it writes to segments.
+        shared.report.durable(frame.entries.into_iter().map(|entry| entry.id).collect());
+        next = frame_after(shared, calls);
     }
 }
 
@@ -236,7 +268,7 @@ fn do_chores(shared: &Shared, jobs: Receiver<Job>, mark: impl Fn() -> io::Result
         }
         shared.report.wake_folder();
         // A move or a deletion may wait for this checkpoint.
-        shared.report.wake();
+        shared.report.wake_from_folder();
     }
 }
 

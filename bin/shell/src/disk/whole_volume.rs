@@ -46,6 +46,12 @@ impl WholeVolume {
     }
 }
 
+/// Whether a checkpoint has many files with few bytes each. With more bytes, `syncfs` saves little time, and it fills the device's
+/// queue, in which the journal's next frames then wait.
+pub fn suits_checkpoint(files: usize, bytes: usize) -> bool {
+    files >= FILES_MIN && bytes / 1024 <= files * DIRTY_KIB_PER_FILE
+}
+
 /// Whether `syncfs` would write little besides so many files.
 pub fn is_cheap(files: usize) -> bool {
     is_cheap_beside(files, 0)
@@ -59,6 +65,12 @@ pub fn is_cheap_beside(files: usize, bytes: usize) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_checkpoint_fsyncs_its_files_one_by_one_if_they_are_few_or_have_much_to_write() {
+        assert_eq!([100, 1_000, 10_000].map(|files| suits_checkpoint(files, 128 << 20)), [false, false, true]);
+        assert_eq!([100, 1_000].map(|files| suits_checkpoint(files, 1 << 20)), [false, true]);
+    }
 
     #[test]
     fn after_a_failed_syncfs_the_broker_never_uses_it_again() {

@@ -206,3 +206,13 @@ fn an_interrupted_replay_runs_again() {
     assert_eq!(replayed, Some(Replayed { segments: 3, restored_bytes: 10, has_skipped_damage: false }));
     assert!((1..=3).all(|log| fixture.file(log).as_ref() == Some(&fixture.content)));
 }
+
+#[test]
+fn a_frame_becomes_durable_while_the_folders_thread_has_the_lock() {
+    let mut fixture = Fixture::new(3);
+    fixture.disk.take_all(fixture.appends(b"third"));
+    let folder = fixture.disk.journal.as_ref().expect("it has started");
+    let mut state = folder.shared.lock();
+    folder.call_writer(&mut state);
+    assert!(matches!(next(&mut fixture.inbox), Some(Input::Disk(done)) if done.stage == DiskStage::Durable));
+}
