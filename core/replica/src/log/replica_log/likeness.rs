@@ -41,8 +41,14 @@ impl ReplicaLog {
         })
     }
 
-    /// A checksum of an archived file, from the hash of its batches. 0 if the log has no such file.
+    /// A checksum of an archived file, from the hash of its batches. 0 if the log has no such file, or if the next piece of a
+    /// compaction may append to it.
     pub(crate) fn archived_sum(&self, file: FileName) -> u32 {
+        let running = self.archive.progress.filter(|progress| !progress.is_complete).map(|progress| progress.entry);
+        let mut names = self.archive.files.iter().map(|it| it.range.file(self.log_id));
+        if running.and_then(|entry| names.rfind(|name| name.numbers().is_some_and(|(_, by)| by == entry))) == Some(file) {
+            return 0;
+        }
         let hash = self.file_chains(file).zip(self.file_length(file)).map(|((_, chain), length)| keyed(chain, &[length]));
         hash.map_or(0, |hash| crate::log::Donation::half(hash).max(1))
     }
