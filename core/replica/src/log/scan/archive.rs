@@ -184,6 +184,12 @@ impl ArchiveScan {
         self.wanted.front().map(|wanted| wanted.range.length)
     }
 
+    /// The hashes that this file should have at its start and its end.
+    pub(super) fn listed_chains(&self) -> Option<(u64, u64)> {
+        let range = self.wanted.front()?.range;
+        Some((ArchivedFile::new(range.base_offset, range.base_index).range.chain, range.chain))
+    }
+
     /// A repair has written into it up to `end`.
     pub(super) fn grown(&mut self, end: u64) {
         self.wanted.iter_mut().take(1).for_each(|wanted| wanted.length = end.clamp(wanted.length, wanted.range.length));

@@ -300,6 +300,10 @@ impl LogScan {
             if *index != next.index || *index >= end || !is_durable && !is_in_file {
                 break;
             }
+            // The scan would stop at this batch again.
+            if batch.term > term.max(self.term) && (is_durable || self.doubts_tail) {
+                break;
+            }
             // A Compact entry begins a segment. Within one, the replica would skip its compaction. A log start entry that
             // deletes all records begins one too. Otherwise the replica would delete that entry together with the records.
             let begins_file = at == 0 && position == 0;
@@ -337,6 +341,13 @@ impl LogScan {
             return None;
         }
         Some((file, Patch { position, data }))
+    }
+
+    /// The same span with its hashes, if it is a whole file of the archive. Without an index, only they show a moved offset.
+    pub(crate) fn hashed(&self, span: &Span) -> Option<Span> {
+        let (file, ..) = self.archive.stuck()?;
+        let is_whole = file == span.file && span.positions() == (0..self.archive.listed_length()?);
+        is_whole.then(|| Span { chains: self.archive.listed_chains(), ..span.clone() })
     }
 
     /// How many bytes the damaged file of the archive should have from this position on.

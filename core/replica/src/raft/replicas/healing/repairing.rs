@@ -380,7 +380,8 @@ impl Replicas {
         }
         let mut answers = attempt.said().map(|(_, it)| it).filter(|it| is_doubtful(it) == is_second_choice);
         if span.is_archived() {
-            return answers.find_map(|it| Some((span.file, span.merge(own, &it.donation.entries.first()?.1)?)));
+            let merge = |other| span.merge(own, other).or_else(|| self.held(log_id)?.scan.hashed(span)?.merge(own, other));
+            return answers.find_map(|it| Some((span.file, merge(&it.donation.entries.first()?.1)?)));
         }
         let held = self.held(log_id).filter(|_| !is_passed(span));
         let gap = if held.is_some() { parts.first() } else { attempt.gap() };
@@ -500,8 +501,9 @@ impl Replicas {
             repair.renew_at = now.monotonic.plus_ms(RENEW_MS);
             self.outbox.other(leader, MessageKind::Repair.number(), RepairMessage::Renew.encode(log_id));
         } else if group.is_leader() && repair.unplaced.is_some() && repair.hand_over_at <= now.monotonic {
-            repair.hand_over_at = now.monotonic.plus_ms(LOST_PAUSE_MS);
-            self.hand_over(log_id, group.voters().into_iter());
+            // A new leader does not know yet which follower can take over.
+            let pause_ms = if self.hand_over(log_id, group.voters().into_iter()) { LOST_PAUSE_MS } else { RENEW_MS };
+            self.repair_of(log_id).hand_over_at = now.monotonic.plus_ms(pause_ms);
         }
     }
 
