@@ -28,6 +28,7 @@ struct Overlap {
     epoch: i32,
     /// Whether the old one has the classic protocol.
     is_old_classic: bool,
+    is_new_classic: bool,
 }
 
 /// A member in one epoch of a group.
@@ -140,6 +141,7 @@ impl Holders {
             new: member.clone(),
             epoch: new.epoch,
             is_old_classic: reading.is_classic,
+            is_new_classic: new.is_classic,
         }));
         consuming.insert(member.clone(), new);
     }
@@ -204,7 +206,12 @@ impl Holders {
         for overlap in self.overlaps.iter().filter(|one| one.group == *group && one.new == *id && one.epoch == epoch) {
             let is_new = assigned.contains_key(&overlap.partition) && !before.1.contains_key(&overlap.partition);
             let is_back = overlap.is_old_classic && recorded.removed.contains(&(group.clone(), overlap.old.clone()));
-            if is_new && members.contains_key(&overlap.old) && !is_back {
+            // A classic rebalance goes on without a silent static member and keeps it, as in Kafka. The group's conversion to the
+            // consumer protocol only writes that generation down.
+            let is_converted = |old: &Member| {
+                overlap.is_old_classic && overlap.is_new_classic && before.0 == 0 && [0, epoch].contains(&old.epoch)
+            };
+            if is_new && members.get(&overlap.old).is_some_and(|old| !is_converted(old)) && !is_back {
                 return breach(
                     "I12",
                     format!(
