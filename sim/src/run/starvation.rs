@@ -16,7 +16,8 @@ const SLEEPS_MAX: u32 = 4;
 impl Run {
     /// Runs the phase, if the plan asks for it.
     pub(super) fn starve(&mut self) {
-        if !self.starves || self.is_cut_short() {
+        // After a short sleep, a partition wakes by itself.
+        if !self.starves || self.cluster.shape.raft.sleep_ticks < TICKS_MAX || self.is_cut_short() {
             return;
         }
         let (logs, tick_us): (Vec<LogId>, u64) =
