@@ -128,7 +128,7 @@ lane_console() {
 # All changes meet the same faults, as they meet the same seeds of the simulator. JEPSEN_SEED draws others.
 lane_jepsen() {
   need_confluent
-  jepsen run --minutes "${JEPSEN_MINUTES:-2}" --seed "${JEPSEN_SEED:-1980198848}"
+  KAFKA_OTTLA_DISK_THREADS_ENABLE=true jepsen run --minutes "${JEPSEN_MINUTES:-2}" --seed "${JEPSEN_SEED:-1980198848}"
 }
 
 # Kills brokers and members of consumer groups.
@@ -176,5 +176,6 @@ lane_fsync() {
   need_confluent
   need_binary
   with_reason "$VENV/bin/python" jepsen/fsync.py
-  with_reason "$VENV/bin/python" jepsen/fsync_journal.py
+  # The default of a machine with more cores.
+  KAFKA_OTTLA_DISK_THREADS_ENABLE=true with_reason "$VENV/bin/python" jepsen/fsync_journal.py
 }

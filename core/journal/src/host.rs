@@ -16,6 +16,10 @@ pub trait Host {
     fn will_sync(&self, _file: FileName) -> bool {
         false
     }
+    /// Whether so few files wait for an fsync that a further one would get its own soon.
+    fn has_spare_fsyncs(&self) -> bool {
+        true
+    }
     /// Appends to a segment in the page cache, at once and without an fsync. False if the volume is full. The host then frees
     /// the space that it has kept for the tails, and the journal writes them before any other append can take it.
     fn write(&mut self, file: FileName, position: u64, data: &[Bytes]) -> bool;

@@ -183,7 +183,8 @@ impl Journal {
     /// Whether an append should be written only once.
     fn is_better_alone(&self, file: FileName, length: usize, host: &dyn Host) -> bool {
         let queued_bytes = self.generations.as_ref().map_or(0, Generations::queued_bytes);
-        self.rules.is_large_behind(queued_bytes, length) || self.rules.may_join_fsync(length) && host.will_sync(file)
+        self.rules.is_large_behind(queued_bytes, length) && host.has_spare_fsyncs()
+            || self.rules.may_join_fsync(length) && host.will_sync(file)
     }
 
     /// Whether the journal can take an entry of this size, if need be in its other file.

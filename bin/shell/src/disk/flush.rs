@@ -246,6 +246,12 @@ impl Flusher {
         self.shared.state.lock().unwrap_or_else(PoisonError::into_inner).dirty.contains_key(&name)
     }
 
+    /// Whether each thread has at most a few fsyncs before it.
+    pub fn has_short_queue(&self) -> bool {
+        const FILES_MAX: usize = 32;
+        self.shared.state.lock().unwrap_or_else(PoisonError::into_inner).dirty.len() < FILES_MAX
+    }
+
     /// Whether no file waits for an fsync, and none is running.
     pub fn is_idle(&self) -> bool {
         let state = self.shared.state.lock().unwrap_or_else(PoisonError::into_inner);

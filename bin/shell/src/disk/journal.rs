@@ -167,6 +167,10 @@ impl Host for Segments<'_> {
         self.disk.backlog.has(Some(log_id)) || self.disk.report.has_failed()
     }
 
+    fn has_spare_fsyncs(&self) -> bool {
+        self.disk.flusher.has_short_queue()
+    }
+
     fn will_sync(&self, file: FileName) -> bool {
         self.disk.flusher.is_dirty(file)
     }

@@ -194,6 +194,7 @@ fn status(client: &mut Client) -> Result<(Report, bool), Failed> {
     if !has_space {
         report.add(full);
         eprintln!("A full data folder takes no records. Delete topics or records, lower a retention, or enlarge its volume.");
+        eprintln!("Look at the free space first: a folder whose disk has stalled also counts as full, and its broker logs that.");
     }
     Ok((report, quorum.is_some() && leaderless == 0 && has_space && !damage::needs_operator(&damage)))
 }

@@ -9,12 +9,15 @@ use std::time::Duration;
 
 /// Beyond so many bytes, a round that adds more waits for the thread.
 const SLOW_BYTES: u64 = 64 << 20;
-/// It waits at most so long, which is far below an election timeout.
-const PATIENCE: Duration = Duration::from_millis(100);
+/// It gives up if the thread takes no step for so long. Linux pauses a writer for up to 200 ms, and an election timeout is far longer.
+const PATIENCE: Duration = Duration::from_millis(350);
 /// A folder is stalled beyond so many bytes.
 pub(super) const STALLED_BYTES: u64 = 256 << 20;
-/// It is also stalled if so many looks in a row find its thread at the same step. A pause of the whole process is only one look.
+/// It is also stalled if so many looks in a row find that its thread crawls. A pause of the whole process is only one look.
 pub(super) const STALLED_LOOKS: u32 = 5;
+/// A thread crawls if it still has a task from before the last look, and has managed fewer steps and bytes since.
+const CRAWL_STEPS: u64 = 40;
+const CRAWL_BYTES: u64 = 1 << 20;
 
 /// The tasks that are not complete.
 #[derive(Debug)]
@@ -27,11 +30,23 @@ pub(super) struct Queue {
 
 #[derive(Debug, Default)]
 struct State {
-    tasks: usize,
+    tasks: u64,
     bytes: u64,
-    seen_steps: u64,
+    /// The complete tasks, and their bytes.
+    done: u64,
+    written: u64,
+    last: Look,
     looks: u32,
     is_stalled: bool,
+}
+
+/// The counters at one look.
+#[derive(Debug, Default)]
+struct Look {
+    steps: u64,
+    /// All tasks until then.
+    given: u64,
+    written: u64,
 }
 
 impl State {
@@ -60,7 +75,9 @@ impl Queue {
         }
         state.tasks -= 1;
         state.bytes -= bytes;
-        state.is_stalled &= state.bytes > SLOW_BYTES;
+        state.done += 1;
+        state.written += bytes;
+        state.is_stalled &= state.bytes > SLOW_BYTES || state.done < state.last.given;
     }
 
     pub fn is_empty(&self) -> bool {
@@ -74,7 +91,9 @@ impl Queue {
     /// Looks whether the thread gets on. Call it once a second.
     pub fn look(&self) {
         let (mut state, steps) = (self.lock(), self.steps.load(Relaxed));
-        let is_stuck = std::mem::replace(&mut state.seen_steps, steps) == steps && state.tasks > 0;
+        let present = Look { steps, given: state.done + state.tasks, written: state.written };
+        let last = std::mem::replace(&mut state.last, present);
+        let is_stuck = state.done < last.given && steps - last.steps < CRAWL_STEPS && state.written - last.written < CRAWL_BYTES;
         state.looks = if is_stuck { state.looks.saturating_add(1) } else { 0 };
         state.is_stalled |= state.looks >= STALLED_LOOKS;
     }
@@ -84,12 +103,42 @@ impl Queue {
         self.lock().is_slow()
     }
 
-    /// Gives a slow thread a moment to catch up.
+    /// Lets a slow thread catch up, for as long as it gets on.
     pub fn wait(&self) {
-        drop(self.shorter.wait_timeout_while(self.lock(), PATIENCE, |state| state.is_slow()));
+        let mut seen = None;
+        while self.is_slow() && seen.replace(self.steps.load(Relaxed)) != seen {
+            drop(self.shorter.wait_timeout_while(self.lock(), PATIENCE, |state| state.is_slow()));
+        }
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// In each second, the queue gets ten tasks and completes some.
+    fn after_looks(completed: usize, bytes: u64) -> Queue {
+        let queue = Queue::new(Arc::default());
+        for _ in 0..=STALLED_LOOKS {
+            (0..10).for_each(|_| queue.add(bytes));
+            (0..completed).for_each(|_| queue.remove(bytes));
+            queue.look();
+        }
+        queue
+    }
+
+    #[test]
+    fn a_thread_that_crawls_is_stalled_until_it_has_caught_up() {
+        assert_eq!([(10, 1), (2, CRAWL_BYTES)].map(|(completed, bytes)| after_looks(completed, bytes).is_stalled()), [false; 2]);
+        let queue = after_looks(2, 1);
+        while !queue.is_empty() {
+            assert!(queue.is_stalled());
+            queue.remove(1);
+        }
+        assert!(!queue.is_stalled());
     }
 }
