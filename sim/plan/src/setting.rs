@@ -214,7 +214,7 @@ settings! {
     CpuCrowd "cpu.crowd" Limit u64::MAX, 1, u64::MAX, CALM,
         "A broker treats so many replicas as a real one treats 512.";
     Starves "end.starve" Flag 0, 0, 1, FAULT,
-        "After all other checks, `cpu.cost` applies again. Idle partitions must go to sleep, and stay asleep.";
+        "After all other checks, CPU time is short again. Idle partitions must go to sleep, and stay asleep.";
 }
 
 impl Setting {
