@@ -9,7 +9,7 @@ use std::time::Duration;
 
 /// Beyond so many bytes, a round that adds more waits for the thread.
 const SLOW_BYTES: u64 = 64 << 20;
-/// It gives up if the thread takes no step for so long. Linux pauses a writer for up to 200 ms, and an election timeout is far longer.
+/// It gives up if the thread crawls for so long. Linux pauses a writer for up to 200 ms, and an election timeout is far longer.
 const PATIENCE: Duration = Duration::from_millis(350);
 /// A folder is stalled beyond so many bytes.
 pub(super) const STALLED_BYTES: u64 = 256 << 20;
@@ -105,9 +105,13 @@ impl Queue {
 
     /// Lets a slow thread catch up, for as long as it gets on.
     pub fn wait(&self) {
-        let mut seen = None;
-        while self.is_slow() && seen.replace(self.steps.load(Relaxed)) != seen {
+        while self.is_slow() {
+            let (steps, written) = (self.steps.load(Relaxed), self.lock().written);
             drop(self.shorter.wait_timeout_while(self.lock(), PATIENCE, |state| state.is_slow()));
+            // The limits are for a second.
+            if self.steps.load(Relaxed) - steps < CRAWL_STEPS / 3 && self.lock().written - written < CRAWL_BYTES / 3 {
+                return;
+            }
         }
     }
 
@@ -129,6 +133,22 @@ mod tests {
             queue.look();
         }
         queue
+    }
+
+    #[test]
+    fn a_round_does_not_wait_for_a_thread_that_crawls() {
+        let queue = Queue::new(Arc::default());
+        queue.add(SLOW_BYTES);
+        (0..100).for_each(|_| queue.add(1));
+        std::thread::scope(|scope| {
+            let round = scope.spawn(|| queue.wait());
+            while !round.is_finished() {
+                assert!(queue.is_slow());
+                queue.remove(1);
+                std::thread::sleep(PATIENCE / 2);
+            }
+        });
+        assert!(queue.is_slow());
     }
 
     #[test]
