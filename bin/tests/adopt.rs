@@ -341,14 +341,25 @@ fn a_transaction_whose_abort_is_compacted_away_stays_hidden() {
 }
 
 #[test]
-fn a_share_group_gets_its_isolation_level_with_its_offsets() {
+fn a_share_group_gets_its_isolation_level_before_the_finish() {
     let (source, target) = (start("adopt-isolation"), start("adopt-isolation-target"));
     produce(&source, "orders", "a\n");
     let (group, name) =
         (ottla_client::Resource { kind: ottla_client::Resource::GROUP, name: "workers".into() }, "share.isolation.level");
     connect(&source).alter_configs(&group, &[(name, Some("read_committed"))]).unwrap();
-    connect(&source).alter_share_offsets("workers", &[(TopicPartition::new(&"orders".into(), 0), 0)].into()).unwrap();
     let _following = follow(&source, &target, 1);
-    wait_until("the offsets", || connect(&target).share_offsets("workers").is_ok_and(|offsets| !offsets.is_empty()));
-    assert_eq!(connect(&target).configs(&group, &[name.into()]).unwrap()[0].value.as_deref(), Some("read_committed"));
+    wait_until("the setting", || {
+        connect(&target).configs(&group, &[name.into()]).unwrap()[0].value.as_deref() == Some("read_committed")
+    });
+}
+
+#[test]
+fn any_open_topic_may_have_moved_with_its_clients() {
+    let (source, target) = (start("adopt-cleaned"), start("adopt-cleaned-target"));
+    produce(&target, "_moved", "a\n");
+    produce(&source, "later", "b\n");
+    source.print(&words("acl allow alice --operation read --group billing"));
+    drop(follow(&source, &target, 1));
+    assert!(String::from_utf8_lossy(&target.tool(&words(FINISH)).stderr).contains("--add-all-acls"));
+    assert!(!target.print(&words("acl list")).contains("alice"));
 }

@@ -39,11 +39,6 @@ pub(super) fn covers(acl: &Acl, topics: &BTreeSet<String>) -> bool {
 }
 
 impl Stage {
-    /// Without those that a cluster makes for itself.
-    pub(super) fn ordinary_open_topics(&self) -> BTreeSet<String> {
-        self.open.iter().filter(|name| !name.starts_with('_')).cloned().collect()
-    }
-
     fn is_only_about_open_topics(&self, acl: &Acl) -> bool {
         covers(acl, &self.open) && !covers(acl, &self.followed)
     }

@@ -58,10 +58,7 @@ impl Clusters {
             // This only warns.
             return self.target.during(survey.copies(), async |it| it.add_acls(&shown).await).await.map(|()| Acls::default());
         };
-        let mut stage = if shown == present { Stage::default() } else { self.stage(survey).await? };
-        // The source may have deleted a topic that has moved. Then only its ACLs are a sign of that.
-        let ordinary = stage.ordinary_open_topics();
-        stage.is_later |= !ordinary.is_empty() && shown.iter().any(|acl| covers(acl, &ordinary) || present.contains(acl));
+        let stage = if shown == present { Stage::default() } else { self.stage(survey).await? };
         Ok(Acls { missing: &shown - &present, further: &present - &shown, originals, stage })
     }
 
@@ -74,7 +71,8 @@ impl Clusters {
             if origin(&topic).is_some_and(|(id, _)| !originals.contains(id)) {
                 stage.stopped.insert(name);
             } else if topic.import().is_none() && !survey.follows(&name) {
-                stage.is_later |= originals.contains(&topic.id);
+                // The source may have deleted a topic that has moved, and every other sign of it.
+                stage.is_later |= originals.contains(&topic.id) || ottla_client::internal::topic(&name).is_none();
                 stage.open.insert(name);
             }
         }
@@ -138,7 +136,7 @@ impl Acls {
 
     /// The same before the first copy, unless an earlier adoption may have left them.
     pub(super) fn own(&self) -> Option<String> {
-        self.checksum().filter(|_| !self.stage.is_later && self.stage.ordinary_open_topics().is_empty())
+        self.checksum().filter(|_| !self.stage.is_later)
     }
 
     /// Fails if Ottla lacks an ACL that the command has copied, or if the user has to decide about one. Names the other differences.

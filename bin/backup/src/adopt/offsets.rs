@@ -5,13 +5,12 @@
 //! the importer.
 
 use super::survey::{Clusters, Options, Survey, keeps_id, or_nothing, origin};
-use crate::access::ResourceSettings;
 use crate::cluster::{Cluster, Offsets};
 use crate::error::{Result, some_of};
 use crate::groups::{Groups, IN_USE, Pending, explain_refusal, keep_offsets};
 use crate::mutant::Mutant;
 use crate::progress::warn;
-use ottla_client::{Resource, TopicPartition};
+use ottla_client::TopicPartition;
 use ottla_core::coordinator::group::adopted::{FINISH_CLIENT_ID, MARK};
 use ottla_core::protocol::ErrorCode;
 use std::collections::BTreeSet;
@@ -43,7 +42,7 @@ pub(super) async fn follow(clusters: &mut Clusters, options: &Options, survey: &
     let (mut groups, present) = clusters
         .retry(async |it| Ok((it.source.groups(Pending::Ignore).await?, it.target.groups(Pending::Ignore).await?)))
         .await?;
-    hide_aborted_records(clusters, survey, &groups).await?;
+    hide_aborted_records(clusters, survey).await?;
     let mut gone = lacking(&present, &groups, survey);
     keep_offsets(&mut gone, |_, _, (_, metadata)| metadata.starts_with(MARK));
     if !gone.is_empty() {
@@ -68,17 +67,16 @@ pub(super) async fn follow(clusters: &mut Clusters, options: &Options, survey: &
 }
 
 /// The other settings of a share group come with `finish`. This one can't wait, because the source may be lost by then.
-async fn hide_aborted_records(clusters: &mut Clusters, survey: &Survey, groups: &Groups) -> Result<()> {
-    for (id, _) in groups.iter().filter(|(_, it)| it.is_share && it.offsets.keys().any(|topic| survey.follows(topic))) {
-        let group = Resource { kind: Resource::GROUP, name: id.clone() };
-        let mut values = or_nothing("settings of groups", clusters.source.overrides(&group).await)?;
-        values.retain(|name, value| name == "share.isolation.level" && value == "read_committed");
-        if !values.is_empty() {
-            let settings = [ResourceSettings { kind: group.kind, name: group.name, values }];
-            clusters.target.during(survey.copies(), async |it| it.add_settings(&settings).await).await?;
-        }
+async fn hide_aborted_records(clusters: &mut Clusters, survey: &Survey) -> Result<()> {
+    let mut settings = or_nothing("settings of groups", clusters.source.settings().await)?;
+    settings.retain_mut(|group| {
+        group.values.retain(|name, value| name == "share.isolation.level" && value == "read_committed");
+        !group.values.is_empty()
+    });
+    if settings.is_empty() || survey.followed.is_empty() {
+        return Ok(());
     }
-    Ok(())
+    clusters.target.during(survey.copies(), async |it| it.add_settings(&settings).await).await
 }
 
 /// The topics that a `finish` has opened since the survey.
