@@ -140,7 +140,7 @@ fn two_replicas_that_differ_are_reported_and_stay_until_the_operator_decides() {
 }
 
 #[test]
-fn a_backup_after_the_repair_inherits_no_foreign_batch() {
+fn a_backup_or_a_move_after_the_repair_inherits_no_foreign_batch() {
     let mut cluster = Cluster::with_other("swap-backup", 3);
     let swap = cluster.swap_in("orders", 2);
     cluster.print("topic delete other");
@@ -148,8 +148,12 @@ fn a_backup_after_the_repair_inherits_no_foreign_batch() {
     lead_from_disk(&mut cluster);
     let place = cluster.brokers[0].folder.join("place").display().to_string();
     cluster.print(&format!("backup create --to {place}"));
+    let target = Broker::start_set("swap-adopter", "");
+    drop(crate::adopt::follow(&cluster.brokers[0], &target, 1));
     cluster.scrub();
     cluster.until("the repair is recorded", || cluster.print("config get --all-brokers").contains("backup.read.again.orders-0"));
+    let refused = target.tool(&Vec::from_iter(crate::adopt::FINISH.split(' ')));
+    assert!(!refused.status.success() && String::from_utf8_lossy(&refused.stderr).contains("differ"), "{refused:?}");
     cluster.restart();
     cluster.print(&format!("backup create --to {place}"));
     cluster.print(&format!("backup restore --from {place} --topic orders --as again"));

@@ -69,9 +69,10 @@ impl Finish {
             .await?;
         let groups = self.groups(&mut clusters.source, &survey).await?;
         // While `ottla adopt` was away, the source may have compacted a tombstone or a marker away.
-        let mut compacted = survey.partitions();
-        compacted.retain(|(pair, _)| pair.original.is_compacted() && !self.skip_verify);
-        super::status::require_equal(&self.options, &compacted).await?;
+        let mut doubted = survey.partitions();
+        let misread = or_nothing("findings of damage", clusters.source.misread(survey.originals()).await)?;
+        doubted.retain(|(pair, at)| pair.original.is_compacted() && !self.skip_verify || misread.contains(at));
+        super::status::require_equal(&self.options, &doubted).await?;
         let opened = some_of(opened(&mut clusters.target, &self.options, &survey).await?);
         if !opened.is_empty() {
             return Err(format!("another `ottla adopt finish` has opened these topics meanwhile: {opened}").into());
@@ -219,7 +220,9 @@ impl Finish {
             warn(format!("group {id} is in use in Ottla, so its offsets lack the metadata of the source"));
         }
         target().open_as_they_are(&Vec::from_iter(copies.values())).await?;
-        warn("without the source, no ACLs are compared, and no quotas or settings of groups come along; check them".to_owned());
+        warn(
+            "without the source, no ACLs are compared, and quotas and most settings of groups stay behind; check them".to_owned(),
+        );
         say!("{} topics are open for producers.", copies.len());
         Ok(())
     }

@@ -18,7 +18,7 @@ use crate::parallel::{locked, pipeline};
 use crate::progress::{Progress, warn};
 use crate::topics::Topic;
 use bytes::Bytes;
-use ottla_client::{Resource, TopicPartition};
+use ottla_client::TopicPartition;
 use ottla_core::api::backup::read_again_setting;
 use ottla_core::protocol::ErrorCode;
 use ottla_store::{SEGMENT_OBJECT_BYTES, SegmentObject};
@@ -99,18 +99,16 @@ impl<'a> Copier<'a> {
     }
 
     /// Forgets the earlier copies of the partitions in which a broker has found a batch of another one.
-    pub(super) async fn distrust_repaired(&self, cluster: &mut Cluster, topics: &[Topic]) -> Result<()> {
-        let settings = cluster.client.configs_async(&Resource { kind: Resource::BROKER, name: String::new() }, &[]).await?;
+    pub(super) fn distrust(&self, misread: &BTreeSet<TopicPartition>, topics: &[Topic]) {
         for (topic, at) in topics.iter().flat_map(|topic| topic.partitions().map(move |at| (topic, at))) {
             let name = read_again_setting(&topic.name, at.partition);
-            if settings.iter().any(|it| it.name == *name) && locked(&self.logs).remove(&folder(topic, at.partition)).is_some() {
+            if misread.contains(&at) && locked(&self.logs).remove(&folder(topic, at.partition)).is_some() {
                 warn(format!(
                     "earlier backups may have a batch of another partition in {at}, so this one reads it again; when each place has \
                      a new backup, run `ottla config delete --all-brokers {name}`"
                 ));
             }
         }
-        Ok(())
     }
 
     /// Bytes of the objects that this run has written.

@@ -80,7 +80,8 @@ impl Create {
         let owner = cluster.identified_owner().await?;
         let copier = if self.full { Copier::full(repository).await } else { Copier::incremental(repository).await }?;
         let chosen = self.topics(cluster).await?;
-        copier.distrust_repaired(cluster, &chosen).await?;
+        let misread = cluster.misread(&chosen).await?;
+        copier.distrust(&misread, &chosen);
         let (topics, Cut { mut groups, time_ms, .. }) = self.copy_to_a_cut(cluster, &copier).await?;
         keep_topics(&mut groups, |name| topics.binary_search_by(|topic| topic.name.as_str().cmp(name)).is_ok());
         let is_adopting = cluster.topics(&self.selection).await?.values().any(|topic| topic.import().is_some());
@@ -102,6 +103,11 @@ impl Create {
             acls: cluster.acls().await?.iter().flatten().map(acl_row).collect(),
             quotas: cluster.quotas().await?,
         };
+        if let Some(at) = cluster.misread(&topics).await?.difference(&misread).next() {
+            return Err(
+                format!("a broker has found a batch of another partition in {at} meanwhile; run the command again").into()
+            );
+        }
         manifest.allow_for(&cluster.away);
         if owner.id.is_some() && !owner.continues_as(&cluster.owner().await?) {
             return Err("another cluster has replaced the one with which the backup began".into());
