@@ -30,6 +30,8 @@ const LOST_PAUSE_MS: u64 = 30_000;
 const PATIENCE_MS: u64 = 2_000;
 /// Milliseconds between two requests for a snapshot.
 const RENEW_MS: u64 = 1_000;
+/// Milliseconds between two hand-overs of a leader that needs a copy. It may win the next election again.
+const HAND_OVER_MS: u64 = 10_000;
 
 /// The failed attempts at one hole.
 #[derive(Debug, Clone, Copy, Default)]
@@ -502,7 +504,7 @@ impl Replicas {
             self.outbox.other(leader, MessageKind::Repair.number(), RepairMessage::Renew.encode(log_id));
         } else if group.is_leader() && repair.unplaced.is_some() && repair.hand_over_at <= now.monotonic {
             // A new leader does not know yet which follower can take over.
-            let pause_ms = if self.hand_over(log_id, group.voters().into_iter()) { LOST_PAUSE_MS } else { RENEW_MS };
+            let pause_ms = if self.hand_over(log_id, group.voters().into_iter()) { HAND_OVER_MS } else { RENEW_MS };
             self.repair_of(log_id).hand_over_at = now.monotonic.plus_ms(pause_ms);
         }
     }
