@@ -16,8 +16,9 @@ const SLEEPS_MAX: u32 = 4;
 impl Run {
     /// Runs the phase, if the plan asks for it.
     pub(super) fn starve(&mut self) {
-        // After a short sleep, a partition wakes by itself.
-        if !self.starves || self.cluster.shape.raft.sleep_ticks < TICKS_MAX || self.is_cut_short() {
+        // A plan may turn sleep off. After a short sleep, a partition wakes by itself.
+        let raft = &self.cluster.shape.raft;
+        if !self.starves || raft.idle_ticks >= TICKS_MAX || raft.sleep_ticks < TICKS_MAX || self.is_cut_short() {
             return;
         }
         let (logs, tick_us): (Vec<LogId>, u64) =
