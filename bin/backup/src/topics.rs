@@ -106,7 +106,7 @@ impl Cluster {
         self.retry(async |cluster| cluster.describe(None, |name| selection.has(name)).await).await
     }
 
-    /// Those of these topics that exist. Retries.
+    /// Returns the named topics that exist. Retries.
     pub(crate) async fn topics_among(&mut self, names: impl IntoIterator<Item = &String>) -> Result<BTreeMap<String, Topic>> {
         let names: BTreeSet<&str> = names.into_iter().map(String::as_str).collect();
         if names.is_empty() {

@@ -18,7 +18,7 @@ const REST_MS_MAX: u64 = 10_000;
 /// The resting partitions by their logs and sessions.
 pub(super) type Resting = SortedMap<(LogId, i32), Key>;
 
-/// What the answer for a partition depends on, beside its log and its position.
+/// The answer for a partition depends on these values, on its log and on its position.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Circumstances {
     /// The last change of the cluster's metadata.

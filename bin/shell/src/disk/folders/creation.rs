@@ -10,7 +10,7 @@ use ottla_core::disk::{DiskAction, DiskOp};
 use ottla_core::ids::{DiskId, LogId};
 use std::{fs, io};
 
-/// What waits for the place of a new log.
+/// Work that waits until a new log has its folder.
 #[derive(Debug, Default)]
 pub(super) struct Creation {
     pub held: Vec<DiskOp>,

@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 const PAUSE: Duration = Duration::from_secs(1);
 const PAUSE_WHILE_FULL: Duration = Duration::from_millis(100);
 
-/// What the deciding thread knows about the volume of a folder.
+/// The volume of a folder, as the deciding thread knows it.
 #[derive(Debug, Default)]
 pub(super) struct Gauge {
     last: Measurement,
