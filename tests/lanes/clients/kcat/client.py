@@ -62,6 +62,8 @@ class InOrder(Reading):
         self.early = {partition: {} for partition in ends}
 
     def add(self, member, partition, offset, *rest):
+        if member == 2: # The others have ended, so a gap stays one.
+            return super().add(member, partition, offset, *rest)
         early = self.early[partition]
         if offset in early:
             self.again += 1
@@ -77,7 +79,8 @@ class Member:
         self.number, self.reading, self.text, self.is_paused = number, reading, b"", False
         argv = ["kcat", "-u", "-b", bootstrap, "-f", FORMAT, "-X", "auto.offset.reset=earliest", "-X", "heartbeat.interval.ms=500", "-G", group]
         self.log = tempfile.TemporaryFile()
-        self.process = subprocess.Popen(argv + topics, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=self.log, preexec_fn=with_parent())
+        self.output, self.inlet = os.pipe()
+        self.process = subprocess.Popen(argv + topics, stdin=subprocess.DEVNULL, stdout=self.inlet, stderr=self.log, preexec_fn=with_parent())
 
     def said(self):
         """Its standard error so far."""
@@ -88,16 +91,29 @@ class Member:
         rebalances = [line for line in self.said().splitlines() if " rebalanced " in line] or [""]
         return rebalances[-1].partition(": assigned: ")[2].count("[") == len(self.reading.digests)
 
+    def has_read_all(self) -> bool:
+        """Whether kcat has reached the end of each partition that its last rebalance gave it."""
+        rebalance, _, later = self.said().rpartition(" rebalanced ")[2].partition("\n")
+        assigned = rebalance.partition(": assigned: ")[2]
+        return bool(assigned) and all("Reached end of topic " + partition in later for partition in assigned.split(", "))
+
+    def settle(self) -> None:
+        """Waits until kcat takes no further record: its pipe is full, or there is none."""
+        while select.select([], [self.inlet], [], 0)[1] and not self.has_read_all() and self.process.poll() is None:
+            sleep(0.05)
+        sleep(0.3) # A pipe counts as full while its last page has room.
+
     def read(self):
         """Waits a moment for output. Returns False at its end."""
         if self.is_paused:
             sleep(0.2)
-        if not select.select([self.process.stdout], [], [], 0.1)[0]:
-            return True
-        new = os.read(self.process.stdout.fileno(), 4096 if self.is_paused else 1 << 16)
+        is_running = self.process.poll() is None
+        if not select.select([self.output], [], [], 0.1)[0]:
+            return is_running
+        new = os.read(self.output, 4096 if self.is_paused else 1 << 16)
         self.text += new
         self.text = self.text[self.records():]
-        return new != b""
+        return True
 
     def records(self):
         """Takes the complete records of the text and returns where the next one begins."""
@@ -124,14 +140,14 @@ class Member:
 
     def leave(self):
         # If the signal comes during a poll, kcat commits that record and does not print it. So it first fills its pipe and waits there.
-        sleep(1)
+        self.settle()
         # If librdkafka 2.0 is closed during a rebalance, it leaves the group first and commits afterwards, which every broker refuses.
         # So the second member completes the rebalance that the first one has caused by leaving.
         if self.number == 1 and not self.has_all_partitions():
             self.pause()
             while not self.has_all_partitions() and self.read():
                 pass
-            sleep(1)
+            self.settle()
         self.process.terminate()
         self.is_paused = False
         while self.read():
