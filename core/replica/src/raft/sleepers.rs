@@ -90,6 +90,9 @@ pub(super) struct Sleepers {
     pub newcomers: SortedMap<LogId, u64>,
     /// The replicas that may sleep after their visit. A follower has its leader's word: that broker, its term and its last entry.
     pub drowsy: SortedMap<LogId, Option<(BrokerId, Term, Index)>>,
+    /// The sleeping followers that their leaders have told to wake. They tell nobody: on a slow broker, that echo would end the
+    /// leader's next sleep, again and again.
+    pub called: SortedSet<LogId>,
     /// How often a replica has gone to sleep.
     pub sleeps: u64,
 }
@@ -167,7 +170,9 @@ impl Sleepers {
         if let Some(until) = group.sleeps_until() {
             self.alarms.remove(&(until, group.id()));
             self.newcomers.remove(&group.id());
-            SleepMessage::Wake(group.id()).send(group.members().brokers().filter(|broker| *broker != config.broker), outbox);
+            if !self.called.remove(&group.id()) {
+                SleepMessage::Wake(group.id()).send(group.members().brokers().filter(|broker| *broker != config.broker), outbox);
+            }
         }
     }
 }

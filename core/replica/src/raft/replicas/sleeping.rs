@@ -106,6 +106,9 @@ impl Replicas {
             }
             Some(SleepMessage::Wake(log_id)) if self.group(log_id).is_some_and(RaftGroup::is_asleep) => {
                 self.sleepers.drowsy.remove(&log_id);
+                if self.group(log_id).and_then(RaftGroup::leader) == Some(from) {
+                    self.sleepers.called.insert(log_id);
+                }
                 self.touch(log_id);
             }
             Some(SleepMessage::Wake(log_id)) => _ = self.sleepers.drowsy.remove(&log_id),

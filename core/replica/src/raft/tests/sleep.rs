@@ -58,6 +58,16 @@ fn a_sleeping_partition_sends_no_heartbeats_and_stays_in_sync() {
 }
 
 #[test]
+fn followers_that_their_leader_wakes_send_no_echo() {
+    let (mut cluster, leader) = sleeping(3);
+    let now = cluster.now();
+    cluster.nodes[leader].as_mut().expect("it runs").replicas.keep_awake(now, GROUP);
+    cluster.end_round(leader);
+    core::mem::take(&mut cluster.messages).into_iter().for_each(|(from, to, _, frame)| cluster.deliver(from, to, frame));
+    assert_eq!((asleep(&cluster), cluster.messages.len()), (0, 0));
+}
+
+#[test]
 fn sleeping_replicas_keep_their_raft_state_packed_until_they_get_work() {
     for brokers in [1, 3] {
         let (mut cluster, leader) = sleeping(brokers);
