@@ -150,6 +150,19 @@ fn a_backup_or_a_move_after_the_repair_inherits_no_foreign_batch() {
     cluster.print(&format!("backup create --to {place}"));
     let target = Broker::start_set("swap-adopter", "");
     drop(crate::adopt::follow(&cluster.brokers[0], &target, 1));
+
+    // While the cluster has no room for the record, the batch has to stay.
+    let set_others = |cluster: &Cluster, value| {
+        let names = Vec::from_iter((0..ottla_core::limits::CONFIG_KEYS_MAX).map(|number| format!("other.{number}")));
+        let all = ottla_client::Resource { kind: ottla_client::Resource::BROKER, name: String::new() };
+        let edits = Vec::from_iter(names.iter().map(|name| (name.as_str(), value)));
+        crate::backup::connect(&cluster.brokers[0]).alter_configs(&all, &edits).unwrap();
+    };
+    set_others(&cluster, Some("1"));
+    cluster.fail("damage scrub --patience-ms 2000");
+    assert!(!cluster.has_own(&swap));
+    cluster.restart();
+    set_others(&cluster, None);
     cluster.scrub();
     cluster.until("the repair is recorded", || cluster.print("config get --all-brokers").contains("backup.read.again.orders-0"));
     let refused = target.tool(&Vec::from_iter(crate::adopt::FINISH.split(' ')));

@@ -62,10 +62,9 @@ impl Broker {
 
     /// Records in the cluster's metadata that a backup may have copied a foreign batch. It asks again until it sees the record.
     pub(super) fn warn_backups(&mut self, now: Now) {
-        if now.monotonic < self.backups_warned_until || self.local.replicas.misled_logs().is_empty() {
+        if self.local.replicas.misled_logs().is_empty() {
             return;
         }
-        self.backups_warned_until = now.monotonic.plus_ms(WARNING_PAUSE_MS);
         let (cluster, mut edits) = (self.local.controller.state(), Vec::new());
         self.local.replicas.misled_logs().retain(|log_id| {
             let name = cluster.place_of(*log_id).map(|(topic, partition, _)| read_again_setting(&topic.name, partition));
@@ -73,7 +72,8 @@ impl Broker {
             edits.extend(name.clone().map(|name| (name, Edit::Set("true".to_owned()))));
             name.is_some()
         });
-        if !edits.is_empty() {
+        if !edits.is_empty() && self.backups_warned_until <= now.monotonic {
+            self.backups_warned_until = now.monotonic.plus_ms(WARNING_PAUSE_MS);
             let changes =
                 vec![ConfigChange { target: ConfigTarget::Other(ConfigResource::AllBrokers), change: Change::Edit(edits) }];
             self.local.controller.submit(now, ControllerRequest::AlterConfigs { changes, validate_only: false }, None);

@@ -131,7 +131,7 @@ impl Replicas {
         repairs.keys().copied().chain(self.healing.comparing.tied_logs().filter(|log_id| !repairs.contains_key(log_id)))
     }
 
-    /// The logs that have had a batch of another partition. The caller removes those that it has recorded.
+    /// The logs that have had a batch of another partition. Their repairs wait until the caller has recorded and removed them.
     #[doc(hidden)]
     pub fn misled_logs(&mut self) -> &mut SortedSet<LogId> {
         &mut self.healing.misled

@@ -171,6 +171,10 @@ impl Replicas {
     }
 
     pub(super) fn go_on_repairing(&mut self, now: Now, log_id: LogId, out: &mut Outputs) {
+        // Until the broker has recorded a foreign batch, only that batch can tell of it after a crash.
+        if self.healing.misled.contains(&log_id) {
+            return;
+        }
         let Some(repair) = self.healing.repairs.get_mut(&log_id) else { return };
         match core::mem::take(&mut repair.step) {
             Step::Idle if repair.held.is_some() => self.go_on_holding(now, log_id, out),
