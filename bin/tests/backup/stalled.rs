@@ -88,6 +88,19 @@ fn a_late_finish_brings_no_deleted_group_back() {
 }
 
 #[test]
+fn a_late_finish_writes_no_offset_of_a_share_group() {
+    let (source, (target, requests)) = (start("late-share"), relay::start("late-share-copy", "ottla-adopt-finish"));
+    produce(&source, "orders", "a\nb\nc\n");
+    let at = ottla_client::TopicPartition { topic: "orders".into(), partition: 0 };
+    let reset = |broker, start| connect(broker).alter_share_offsets("workers", &[(at.clone(), start)].into()).unwrap();
+    reset(&source, 2);
+    drop(follow(&source, &target, 1));
+    let (is_done, said) = stall(&target, requests, FINISH, ApiKey::ListGroups, || reset(&target, 1));
+    assert!(!is_done && said.contains("lowered these offsets: 2 of workers"), "{said}");
+    assert_eq!(connect(&target).share_offsets("workers").unwrap()[&at].start, Some(1));
+}
+
+#[test]
 fn the_fence_holds_as_soon_as_one_of_its_topics_is_open() {
     let target = start("fence");
     target.print(&words("topic create closed --config ottla.import=test"));

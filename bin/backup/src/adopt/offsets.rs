@@ -92,19 +92,22 @@ pub(super) async fn restore_final(target: &mut Cluster, finals: &Groups, survey:
     let mut gone = lacking(&present, finals, survey);
     keep_offsets(&mut gone, |_, _, (_, metadata)| metadata.starts_with(MARK));
     let mut in_use = remove(target, &gone, finals, &present).await?;
-    let mut older = finals.clone();
-    keep_offsets(&mut older, |id, at, (last, _)| {
-        let own = present.get(id).and_then(|group| group.offset(at));
-        own.is_none_or(|(own, metadata)| metadata.starts_with(MARK) || (present[id].is_share && own < last))
+    // A group's consumers may have begun, so the brokers replace only offsets with the mark. Those of share groups have none.
+    let own = |id: &str, at: &TopicPartition| present.get(id).and_then(|group| group.offset(at));
+    let (mut copied, mut spoilt) = (finals.clone(), finals.clone());
+    keep_offsets(&mut copied, |id, at, _| {
+        !finals[id].is_share && own(id, at).is_some_and(|(_, metadata)| metadata.starts_with(MARK))
     });
-    in_use.extend(target.set_offsets(&older).await?);
-    // The brokers give no offset back that a client may have deleted since the opening.
-    keep_offsets(&mut older, |id, at, _| {
-        !finals[id].is_share && !in_use.iter().any(|it| it == id) && present.get(id).is_none_or(|own| own.offset(at).is_none())
+    in_use.extend(target.set_offsets(&copied).await?);
+    keep_offsets(&mut spoilt, |id, at, (last, _)| {
+        own(id, at).is_none_or(|(own, _)| finals[id].is_share && (!present[id].is_share || own < last))
     });
     let lost =
-        some_of(older.iter().flat_map(|(id, it)| it.places().map(move |(at, offset)| format!("{offset} of {id} in {at}"))));
-    if lost.is_empty() { Ok(in_use) } else { Err(format!("another client has deleted these offsets: {lost}").into()) }
+        some_of(spoilt.iter().flat_map(|(id, it)| it.places().map(move |(at, offset)| format!("{offset} of {id} in {at}"))));
+    if lost.is_empty() {
+        return Ok(in_use);
+    }
+    Err(format!("another client has deleted or lowered these offsets: {lost}; set them with `ottla group reset`").into())
 }
 
 /// Removes the copied offsets that the source lacks. Returns the groups that are in use.
