@@ -272,6 +272,8 @@ fn a_right_that_the_source_has_revoked_does_not_move() {
         !refused.status.success() && String::from_utf8_lossy(&refused.stderr).contains("ACL: ALLOW User:alice"),
         "{refused:?}"
     );
+    let blind = target.tool(&words(&format!("{FINISH} --without-source")));
+    assert!(!blind.status.success() && String::from_utf8_lossy(&blind.stderr).contains("ACL: ALLOW User:alice"), "{blind:?}");
     connect(&target).delete_acls(&of("alice")).unwrap();
     target.print(&words(FINISH));
 

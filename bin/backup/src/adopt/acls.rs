@@ -27,6 +27,24 @@ pub(super) struct AclChoice {
     add_all_acls: bool,
 }
 
+impl AclChoice {
+    /// Without the source, nobody knows which rights it has revoked. Fails if the user has to decide about some.
+    pub(super) async fn require_decided(self, target: &mut Cluster, copies: BTreeSet<String>) -> Result<()> {
+        if self.keep_own_acls {
+            return Ok(());
+        }
+        let present = target.acls().await?.unwrap_or_default();
+        let others = target.topics(&Selection::default()).await?.into_keys().filter(|name| !copies.contains(name)).collect();
+        let stage = Stage { followed: copies, open: others, ..Stage::default() };
+        let doubted: Vec<&Acl> = present.iter().filter(|acl| stage.of_further(acl, false) == Verdict::Ask).collect();
+        if doubted.is_empty() {
+            return Ok(());
+        }
+        doubted.into_iter().for_each(|acl| warn(format!("Ottla has this ACL: {acl}")));
+        Err("the source may have revoked the rights above; correct them with `ottla acl`, and confirm the rest with --keep-own-acls".into())
+    }
+}
+
 /// The ACLs of both clusters. All sets are empty if one has no authorizer.
 #[derive(Debug, Default)]
 pub(super) struct Acls {

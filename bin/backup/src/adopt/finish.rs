@@ -198,6 +198,7 @@ impl Finish {
         if copies.is_empty() {
             return Err(NOTHING_ADOPTED.into());
         }
+        self.acls.require_decided(&mut Cluster::target(&self.options.reach), copies.keys().cloned().collect()).await?;
         let target = || Cluster::with_copies(&self.options.reach, copies.values());
         let partitions: Vec<_> = copies.values().flat_map(Topic::partitions).collect();
         let ends = async || target().retry(async |target| target.offsets(&partitions, LATEST).await).await;

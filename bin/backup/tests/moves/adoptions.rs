@@ -275,7 +275,7 @@ impl User<'_> {
 
     /// The copies open as they are. They may lack records, but have no wrong ones.
     async fn lose_source(mut self) -> Verdict {
-        let (it, line) = (self.it, self.line("finish --without-source --quiet-ms 300"));
+        let (it, line) = (self.it, self.line("finish --without-source --keep-own-acls --quiet-ms 300"));
         it.count("lost sources");
         drop(self.owner);
         it.wipe(SOURCE);
