@@ -25,6 +25,8 @@ pub mod golden;
 pub mod ids;
 pub mod levels;
 pub mod limits;
+#[doc(hidden)]
+pub mod log_map;
 pub mod members;
 pub mod moves;
 pub mod mutant;

@@ -12,8 +12,9 @@ use crate::sector::{BLOCK, FIRST_GENERATION, Header};
 use crate::{Chore, Rules};
 use ottla_base::disk::FileName;
 use ottla_base::ids::LogId;
+use ottla_base::log_map::LogMap;
 use ottla_base::mutant::Mutant;
-use ottla_base::sorted::{SortedMap, SortedSet};
+use ottla_base::sorted::SortedSet;
 use std::collections::VecDeque;
 
 /// A frame with so many bytes of entries takes no more. This bounds the host's buffer.
@@ -30,12 +31,12 @@ struct Generation {
     /// The segments with an entry in it.
     files: SortedSet<FileName>,
     /// The last of them for each log. Most appends find theirs here, which is cheaper.
-    newest: SortedMap<LogId, FileName>,
+    newest: LogMap<FileName>,
 }
 
 impl Generation {
     fn new(header: Header) -> Generation {
-        Generation { header, end: BLOCK, files: SortedSet::new(), newest: SortedMap::new() }
+        Generation { header, end: BLOCK, files: SortedSet::new(), newest: LogMap::default() }
     }
 }
 

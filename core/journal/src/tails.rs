@@ -8,7 +8,7 @@ use crate::frame::length_of;
 use bytes::Bytes;
 use ottla_base::disk::FileName;
 use ottla_base::ids::LogId;
-use ottla_base::sorted::SortedMap;
+use ottla_base::log_map::LogMap;
 
 #[derive(Debug)]
 struct Tail {
@@ -21,7 +21,7 @@ struct Tail {
 /// The tails of a data folder.
 #[derive(Debug, Default)]
 pub(crate) struct Tails {
-    logs: SortedMap<LogId, Tail>,
+    logs: LogMap<Tail>,
     bytes: usize,
 }
 
@@ -41,7 +41,7 @@ impl Tails {
 
     /// Keeps an append. False if the log's tail has to be written first.
     pub fn add(&mut self, log_id: LogId, (file, position): (FileName, u64), data: &[Bytes], piece_bytes: usize) -> bool {
-        let tail = self.logs.entry(log_id).or_insert_with(|| Tail { file, position, data: Vec::new() });
+        let tail = self.logs.get_or_insert_with(log_id, || Tail { file, position, data: Vec::new() });
         let length = length_of(data);
         let fits =
             (tail.file, tail.position + tail.data.len() as u64) == (file, position) && tail.data.len() + length <= piece_bytes;

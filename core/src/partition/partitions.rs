@@ -15,11 +15,12 @@ use crate::log::{ProducerEntry, ProducerRules, ProducerTable, RemoteCommand};
 use crate::remote::RemoteReader;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::time::Now;
+use ottla_base::log_map::LogMap;
 
 /// All partitions of a broker.
 #[derive(Debug)]
 pub struct Partitions {
-    by_log: SortedMap<LogId, Box<Partition>>,
+    by_log: LogMap<Box<Partition>>,
     /// Producers of logs whose topic is not known yet.
     early: SortedMap<LogId, Producers>,
     collecting: SortedSet<LogId>,
@@ -35,7 +36,7 @@ impl Partitions {
     #[must_use]
     pub fn new(producer_rules: ProducerRules) -> Partitions {
         Partitions {
-            by_log: SortedMap::new(),
+            by_log: LogMap::default(),
             early: SortedMap::new(),
             collecting: SortedSet::new(),
             gated: SortedSet::new(),
@@ -65,7 +66,7 @@ impl Partitions {
     pub fn add(&mut self, partition: Partition) -> &mut Partition {
         let log_id = partition.log_id;
         let early = self.early.remove(&log_id);
-        let partition = self.by_log.entry(log_id).or_insert_with(|| Box::new(partition));
+        let partition = self.by_log.get_or_insert_with(log_id, || Box::new(partition));
         if let Some(producers) = early {
             *partition.producers_mut() = producers;
         }
@@ -80,7 +81,7 @@ impl Partitions {
 
     /// Forgets the producers that have been idle for so many milliseconds.
     pub(crate) fn expire_producers(&mut self, now: Now, expiration_ms: u64) {
-        self.by_log.values_mut().for_each(|partition| partition.producers_mut().expire(now, expiration_ms));
+        self.by_log.iter_mut().for_each(|(_, partition)| partition.producers_mut().expire(now, expiration_ms));
     }
 
     /// Takes out a partition with everybody who waits for it.

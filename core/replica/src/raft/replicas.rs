@@ -52,6 +52,7 @@ use crate::sorted::{SortedMap, SortedSet};
 use crate::time::{Instant, Now};
 use crate::tracked::Tracked;
 use bytes::Bytes;
+use ottla_base::log_map::LogMap;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -104,7 +105,7 @@ pub struct Replicas {
     config: ReplicasConfig,
     node_settings: Arc<NodeSettings>,
     /// Boxed, because a map moves its values, and keeps up to half of its places empty.
-    groups: SortedMap<LogId, Tracked<Box<RaftGroup>>>,
+    groups: LogMap<Tracked<Box<RaftGroup>>>,
     /// How many groups the engine has added.
     added: u64,
     sleepers: Sleepers,
@@ -156,7 +157,7 @@ impl Replicas {
             pace: Pace::new(now.monotonic, &config.raft),
             node_settings: NodeSettings::new(&config),
             config,
-            groups: SortedMap::new(),
+            groups: LogMap::default(),
             added: 0,
             offline: SortedMap::new(),
             removing: SortedMap::new(),

@@ -14,7 +14,7 @@ impl Replicas {
         self.sleepers.peer_up(peer, &mut self.outbox);
         self.wake_partners_of(peer);
         let mut led: Vec<LogId> = Vec::new();
-        for (log_id, group) in &mut self.groups {
+        for (log_id, group) in self.groups.iter_mut() {
             group.peer_up(&self.config, now.monotonic, peer);
             if group.end_vacancy(&self.config, now.monotonic, peer) {
                 led.push(*log_id);
@@ -30,7 +30,7 @@ impl Replicas {
         self.donor_changed(now, peer, false);
         self.wake_partners_of(peer);
         let mut vacant: Vec<LogId> = Vec::new();
-        for (log_id, group) in &mut self.groups {
+        for (log_id, group) in self.groups.iter_mut() {
             group.peer_down(&self.config, peer);
             if group.begin_vacancy(&self.config, now.monotonic, peer) {
                 vacant.push(*log_id);

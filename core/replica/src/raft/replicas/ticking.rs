@@ -11,7 +11,7 @@ use crate::time::{Instant, Now};
 impl Replicas {
     /// Gives each group whose phase is due its tick.
     pub fn tick(&mut self, now: Now) {
-        if self.next_tick <= now.monotonic && self.pace.note_tick(now.monotonic, self.next_tick, self.groups.len()) {
+        if self.next_tick <= now.monotonic && self.pace.note_tick(now.monotonic, self.next_tick, self.groups.keys().len()) {
             self.sleepers.send_pulses(&self.config, true, &mut self.outbox);
         }
         // All times that follow from the tick grow with it.
