@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Compares Ottla with Apache Kafka on topics with up to 1,000 partitions, and prints one Markdown table, row by row.
 
-    cargo build --profile dist -p ottla && python3 tests/lanes/partition_speed.py      everything; 15 GB of disk
+    cargo build --profile dist -p ottla && python3 tests/lanes/partition_speed.py      half an hour; 15 GB of disk
     python3 tests/lanes/partition_speed.py --rows keyed-1000 --replicas 1 --systems ottla --repeats 1
 
 All producers have acks=all. `ottla bench` opens 4 connections to each broker, with 5 requests in flight on each, unless a row
@@ -11,7 +11,8 @@ says otherwise. Brokers and load share all cores. The systems take turns (A B C 
 - "disk bytes / byte" is all that the device has written for the run, for each byte of batches on each replica.
 - The reader of old records runs for at most 2 s, after its topic has left the page cache.
 - Kafka's clients have their default settings, and send a fixed number of records.
-- The rows "CPU time" (--rows ceiling) have brokers with a network thread, as on a larger machine. They show each kind of thread.
+- The rows "CPU time" (--rows ceiling) have a network thread and a disk thread, as on a larger machine. They show each kind of thread.
+- Without --rows, only some rows have three replicas, or a Kafka that fsyncs. Three Kafka brokers run only on six cores or more.
 
 A measurement that breaks prints its reason to standard error, and the others go on. The exit status is then 1. No figure fails a run.
 """
@@ -57,6 +58,12 @@ ROWS = {
     "large-1000": (1000, "batches of 16 KiB"),
 }
 LOADS = {"keyed": KEYED, "large": LARGE, "keyed-deep": loads.KEYED_DEEP, "deep": loads.DEEP, "heavy": loads.HEAVY, "millions": loads.MILLIONS}
+# Unless the user names rows, only these have three replicas, or a Kafka that fsyncs.
+REPLICATED = ["large-1", "keyed-100", "large-100", "deep-100", "millions", "keyed-1000", "large-1000"]
+FLUSHING = ["keyed-100", "large-100"]
+# With fewer cores for each, Kafka's brokers starve each other.
+KAFKA_CORES = 2
+OWN_THREADS = ["num.network.threads=1", "ottla.disk.threads.enable=true"]
 CEILINGS = [
     (1, "a consumer", None),
     (1, "one record of 100 B, 500 connections", loads.CROWD),
@@ -103,11 +110,14 @@ class Run:
 
     def warm_up(self, cluster: Cluster) -> None:
         """Small requests make the JVM compile the most code for the fewest bytes."""
-        topic, seconds = self.topic(cluster, 100), max(1, self.options.warm_up // 4)
-        topic.bench("produce", SINGLE, seconds)
-        topic.bench("produce", loads.bounded(topic, KEYED), 2 * seconds)
-        topic.bench("consume", "--fetch-bytes 4096", seconds)
-        topic.empty()
+        topic, seconds = self.topic(cluster, 100), max(1, self.options.warm_up // 10)
+        # New connections and deleted segments make the JVM compile some code again.
+        for _ in range(2):
+            topic.bench("produce", SINGLE, 2 * seconds)
+            topic.bench("produce", loads.bounded(topic, KEYED), seconds)
+            topic.bench("consume", "--fetch-bytes 4096", seconds)
+            topic.bench("produce", loads.bounded(topic, LARGE), seconds)
+            topic.empty()
 
     def topic(self, cluster: Cluster, partitions: int) -> Topic:
         if (cluster, partitions) not in self.topics:
@@ -159,27 +169,34 @@ class Run:
         return loads.produce(LOADS[row.rstrip("-01")], topic, seconds)
 
     def compare(self) -> None:
+        chosen = self.options.rows or (ROWS if self.replicas == 1 else REPLICATED)
         for row, (partitions, title) in ROWS.items():
             is_about_reads = row in ("fetch", "cold", "session")
-            left_out = {"flushing": is_about_reads, "earlier": partitions > 1}
+            is_starved = self.replicas > 1 and len(os.sched_getaffinity(0)) < KAFKA_CORES * self.replicas
+            left_out = {
+                "kafka": is_starved,
+                "flushing": is_starved or is_about_reads or row not in (self.options.rows or FLUSHING),
+                "earlier": partitions > 1,
+            }
             systems = [system for system in self.options.systems if not left_out.get(system)]
-            if row not in self.options.rows or not systems or (is_about_reads and self.replicas > 1):
+            if row not in chosen or not systems or (is_about_reads and self.replicas > 1):
                 continue
             for name in ("kafka" if system == "flushing" else system for system in systems):
                 if name not in self.clusters:
                     self.clusters[name] = self.attempt(f"the start of {SYSTEMS[name]}", self.start, name)
             measure = functools.partial(self.load, row)
             # This creates the topic of the offsets, and warms up the client's JVM and Kafka's code for groups and idempotence.
-            if row in ("java", "librdkafka") and self.options.warm_up and (row == "java" or "java" not in self.options.rows):
+            if row in ("java", "librdkafka") and self.options.warm_up and (row == "java" or "java" not in chosen):
                 for system in (system for system in systems if system != "flushing"):
                     self.attempt(f"the clients' warm-up on {SYSTEMS[system]}", self.measure, system, partitions, measure, 2)
             self.row(systems, partitions, title, measure)
 
     def ceilings(self) -> None:
-        if "ceiling" in self.options.rows and "ottla" in self.options.systems:
+        if "ceiling" in (self.options.rows or ["ceiling"]) and "ottla" in self.options.systems:
             systems = [system for system in self.options.systems if system in ("ottla", "earlier")]
             for system in systems:
-                self.clusters[system] = self.attempt(f"the start of {SYSTEMS[system]}", self.start, system, "num.network.threads=1")
+                settings = OWN_THREADS if system == "ottla" else OWN_THREADS[:1]
+                self.clusters[system] = self.attempt(f"the start of {SYSTEMS[system]}", self.start, system, *settings)
             for partitions, title, load in CEILINGS:
                 if self.replicas == 1 or partitions > 1:
                     self.row(systems, partitions, f"CPU time: {title}", functools.partial(loads.threads, load))
@@ -189,9 +206,10 @@ def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     for flag, choices in (("--rows", [*ROWS, "ceiling"]), ("--systems", ["ottla", "kafka", "flushing"]), ("--replicas", ["1", "3"])):
         parser.add_argument(flag, nargs="+", choices=choices, default=choices, metavar="NAME", help="some of: " + " ".join(choices))
-    parser.add_argument("--seconds", type=int, default=10, help="the length of a run (10)")
-    parser.add_argument("--repeats", type=int, default=3, help="the runs for each cell (3)")
-    parser.add_argument("--warm-up", type=int, default=60, help="the seconds of load before Kafka's first run (60)")
+    parser.set_defaults(rows=[])
+    parser.add_argument("--seconds", type=int, default=2, help="the length of a run (2)")
+    parser.add_argument("--repeats", type=int, default=5, help="the runs for each cell (5)")
+    parser.add_argument("--warm-up", type=int, default=100, help="the seconds of load before Kafka's first run (100)")
     parser.add_argument("--broker", help="Ottla's binary ($OTTLA, or target/dist/ottla)")
     parser.add_argument("--load", help="the binary for `ottla bench` (that of the broker)")
     parser.add_argument("--earlier", help="an earlier binary of Ottla, for the rows with one partition and those of CPU time")
