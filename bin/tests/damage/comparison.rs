@@ -62,6 +62,10 @@ impl Cluster {
         (0..self.brokers.len()).all(|place| self.bytes_at(place, swap.topic, swap.offset) == swap.own)
     }
 
+    fn wait_for_record(&self) {
+        self.until("backups are warned", || self.print("config get --all-brokers").contains("backup.read.again.orders-0"));
+    }
+
     fn scrub(&self) {
         self.print(&format!("damage scrub --patience-ms {}", PATIENCE.as_millis()));
     }
@@ -132,6 +136,7 @@ fn two_replicas_that_differ_are_reported_and_stay_until_the_operator_decides() {
     has(&cluster.fail("damage give-up orders --partition 0 --yes"), "no majority");
     assert!([0, 1].map(|place| cluster.bytes_at(place, "orders", swap.offset)) == [swap.own.clone(), swap.foreign.clone()]);
 
+    cluster.wait_for_record();
     let (file, ..) = cluster.batch(1, "orders", swap.offset);
     cluster.brokers[1].restart_after(|_| fs::remove_file(file).unwrap());
     cluster.until("the report ends", || cluster.brokers[0].tool(&["damage", "list"]).status.success());
@@ -160,16 +165,31 @@ fn a_backup_or_a_move_after_the_repair_inherits_no_foreign_batch() {
     };
     set_others(&cluster, Some("1"));
     cluster.fail("damage scrub --patience-ms 2000");
+    let said = || String::from_utf8(cluster.brokers[0].tool(&["damage", "list"]).stderr).unwrap();
+    cluster.until("the repair says why it waits", || said().contains("backup.read.again"));
     assert!(!cluster.has_own(&swap));
     cluster.restart();
     set_others(&cluster, None);
     cluster.scrub();
-    cluster.until("the repair is recorded", || cluster.print("config get --all-brokers").contains("backup.read.again.orders-0"));
+    cluster.wait_for_record();
     let refused = target.tool(&Vec::from_iter(crate::adopt::FINISH.split(' ')));
     assert!(!refused.status.success() && String::from_utf8_lossy(&refused.stderr).contains("differ"), "{refused:?}");
     cluster.restart();
     cluster.print(&format!("backup create --to {place}"));
     cluster.print(&format!("backup restore --from {place} --topic orders --as again"));
     cluster.expect("again", 0..RECORDS);
+    cluster.finish();
+}
+
+#[test]
+fn a_repair_without_a_majority_warns_backups_too() {
+    let mut cluster = Cluster::with_other("swap-copy", 2);
+    let swap = cluster.swap_in("orders", 2);
+    cluster.restart();
+    cluster.put(0, &swap);
+    cluster.brokers[0].tool(&["damage", "scrub"]);
+    cluster.wait_for_record();
+    cluster.until("the repair ends", || cluster.brokers[0].tool(&["damage", "list"]).status.success());
+    assert!(cluster.has_own(&swap));
     cluster.finish();
 }

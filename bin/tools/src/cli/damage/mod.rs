@@ -249,6 +249,10 @@ pub(super) fn advise(reports: &Reports) {
     if local.iter().any(|place| place.is_lost && !place.is_tie()) {
         eprintln!("No replica has the lost records. Restore their files from a backup, or run `ottla damage give-up`.");
     }
+    let waiting = local.iter().filter(|place| !place.is_lost && !place.is_tie());
+    for cause in waiting.filter_map(|place| place.refusal.as_deref()).collect::<BTreeSet<_>>() {
+        eprintln!("A repair is not complete: {}.", printable(cause));
+    }
     let causes: BTreeSet<_> = remote.iter().filter(|place| !place.is_lost).filter_map(|place| place.refusal.as_deref()).collect();
     for cause in causes {
         eprintln!("Partitions with unconfirmed objects keep all their local segments. {}", printable(cause));

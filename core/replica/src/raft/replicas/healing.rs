@@ -48,6 +48,8 @@ use bytes::Bytes;
 
 /// Milliseconds between two looks at the timers of all repairs.
 const LOOK_MS: u64 = 50;
+const NOT_RECORDED: &str =
+    "the setting backup.read.again.TOPIC-PARTITION needs an active controller, and room among the settings of all brokers";
 
 /// Why a disk operation runs.
 #[derive(Debug)]
@@ -80,7 +82,7 @@ pub(super) struct Healing {
     down: SortedSet<BrokerId>,
     /// Replicas that were offline because of damage, until the broker takes them.
     reopened: Vec<LogId>,
-    /// Logs that have had a foreign batch, until the broker has recorded that.
+    /// Logs that may have had a foreign batch, until the broker has recorded that.
     misled: SortedSet<LogId>,
     news: Vec<HealingNews>,
     totals: HealingTotals,
@@ -161,6 +163,7 @@ impl Replicas {
     fn describe(&self, log_id: LogId, hole: &Hole) -> Damage {
         let (label, positions, offsets) = (self.label(log_id), hole.positions.clone(), hole.first.offset..hole.end.offset);
         let refusal = self.healing.repairs.get(&log_id).and_then(|repair| repair.refusal);
+        let refusal = refusal.or((self.healing.misled.contains(&log_id) && !hole.is_lost).then_some(NOT_RECORDED));
         Damage {
             log_id,
             label,

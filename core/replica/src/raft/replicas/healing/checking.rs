@@ -174,12 +174,7 @@ impl Replicas {
             None => _ = check.is_scrub && compare(Reason::Unhashed),
             Some(true) => {}
             Some(false) if compare(Reason::OtherHash(hole.clone())) => {}
-            Some(false) => {
-                if self.may_compare(log_id) {
-                    self.healing.misled.insert(log_id);
-                }
-                self.found_other_batches(log_id, hole);
-            }
+            Some(false) => self.found_other_batches(log_id, hole),
         }
     }
 

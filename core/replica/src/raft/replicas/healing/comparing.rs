@@ -360,6 +360,7 @@ impl Replicas {
         let is_news = tie.looks == 2;
         let news = self.ties().find(|damage| is_news && damage.log_id == log_id);
         if let Some(damage) = news {
+            self.healing.misled.insert(log_id);
             self.healing.count_found();
             self.healing.tell(HealingNews::Found(damage));
         }
@@ -376,7 +377,6 @@ impl Replicas {
             self.repair_of(log_id).unhashed.insert(place.file);
             self.suspect(place.file, place.positions.clone());
         } else if is_new {
-            self.healing.misled.insert(log_id);
             self.found_other_batches(log_id, place.clone());
         }
     }

@@ -484,6 +484,7 @@ impl Replicas {
         let (others, hole) = (group.voters(), Hole { is_lost: !group.has_followers(), ..hole });
         self.found(log_id, &hole);
         if !hole.is_lost {
+            self.healing.misled.insert(log_id);
             self.want_snapshot(log_id, &hole);
             self.hand_over(log_id, others.into_iter());
         }
