@@ -365,3 +365,25 @@ fn any_open_topic_may_have_moved_with_its_clients() {
     assert!(String::from_utf8_lossy(&target.tool(&words(FINISH)).stderr).contains("--add-all-acls"));
     assert!(!target.print(&words("acl list")).contains("alice"));
 }
+
+#[test]
+fn a_share_group_follows_backwards_and_a_group_in_use_is_named() {
+    let (source, target) = (start("adopt-rewind"), start("adopt-rewind-target"));
+    produce(&source, "orders", "a\nb\nc\n");
+    produce(&target, "own", "a\n");
+    commit(&source, "billing", 2);
+    let _member = Process::start(target.command(&words("consume own --group billing")).stdout(Stdio::null()));
+    wait_until("the member", || target.print(&words("group list")).to_lowercase().contains("stable"));
+    let (at, following) = (TopicPartition::new(&"orders".into(), 0), follow(&source, &target, 1));
+    for start in [3, 1] {
+        connect(&source).alter_share_offsets("workers", &[(at.clone(), start)].into()).unwrap();
+        wait_until("the offset", || {
+            connect(&target).share_offsets("workers").ok().and_then(|all| all.get(&at)?.start) == Some(start)
+        });
+    }
+    drop(following);
+    wait_until("the warning", || {
+        String::from_utf8_lossy(&target.tool(&words("adopt status")).stderr).contains("group billing is in use")
+    });
+    target.print(&words(&format!("{FINISH} --ignore-active-groups")));
+}

@@ -41,7 +41,7 @@ impl AclChoice {
             return Ok(());
         }
         doubted.into_iter().for_each(|acl| warn(format!("Ottla has this ACL: {acl}")));
-        Err("the source may have revoked the rights above; correct them with `ottla acl`, and confirm the rest with --keep-own-acls".into())
+        Err("the source may have revoked or denied the rights above; correct them with `ottla acl`, and confirm the rest with --keep-own-acls".into())
     }
 }
 

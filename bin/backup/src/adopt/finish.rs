@@ -3,7 +3,7 @@
 
 use super::acls::AclChoice;
 use super::copier::{Copier, Share, shares};
-use super::offsets::{marked, opened, remove_gone, restore_final, unmark};
+use super::offsets::{active_groups, marked, opened, remove_gone, restore_final, unmark};
 use super::survey::{Clusters, NOTHING_ADOPTED, Options, REMEDY, Survey, ids, or_nothing, origin};
 use crate::cluster::{Cluster, Extents};
 use crate::error::{Result, some_of};
@@ -34,7 +34,7 @@ pub(super) struct Finish {
     #[command(flatten)]
     acls: AclChoice,
     /// Open the topics as they are, because the source is lost. The copies may lack records, and have parts of transactions.
-    #[arg(long)]
+    #[arg(long, conflicts_with = "add_all_acls")]
     without_source: bool,
 }
 
@@ -87,10 +87,11 @@ impl Finish {
         copy_the_rest(clusters, &survey).await?;
         self.require_no_change(clusters, &survey, &extents, &groups).await?;
         // The mark stays until the topics are open. After a kill, the next run must still know these offsets as copies.
-        self.active.check("in Ottla", &clusters.target.import_offsets(marked(groups.clone()), &survey.followed).await?)?;
+        let ignored = clusters.target.import_offsets(marked(groups.clone()), &survey.followed).await?;
+        self.active.check("in Ottla", &ignored)?;
         clusters.target.open(&survey.followed).await?;
         let settled = async {
-            self.active.check("in Ottla", &restore_final(target, &groups, &survey).await?)?;
+            self.active.check("in Ottla", &restore_final(target, &groups, &ignored, &survey).await?)?;
             self.require_no_change(clusters, &survey, &extents, &groups).await
         };
         settled
@@ -219,6 +220,10 @@ impl Finish {
         }
         for id in unmark(&mut target(), |topic| copies.contains_key(topic)).await? {
             warn(format!("group {id} is in use in Ottla, so its offsets lack the metadata of the source"));
+        }
+        let active = some_of(active_groups(&mut target()).await?);
+        if !active.is_empty() {
+            warn(format!("these groups are in use in Ottla, and have taken no offsets of the source meanwhile: {active}"));
         }
         target().open_as_they_are(&Vec::from_iter(copies.values())).await?;
         warn(

@@ -1,8 +1,8 @@
 //! Keeps the offsets of groups in Ottla like those of the source.
 //!
 //! Consumers may read the copies and commit offsets of their own. So until the topics open, the metadata of a copied offset begins
-//! with [`MARK`]. Only such an offset goes back, or goes away when the source no longer has it. Once a topic is open, the brokers refuse
-//! the importer.
+//! with [`MARK`]. Only such an offset goes back, or goes away when the source no longer has it. Those of share groups have no
+//! metadata, and go back too. Once a topic is open, the brokers refuse the importer.
 
 use super::survey::{Clusters, Options, Survey, keeps_id, or_nothing, origin};
 use crate::cluster::{Cluster, Offsets};
@@ -39,8 +39,9 @@ pub(super) async fn unmark(target: &mut Cluster, is_chosen: impl Fn(&str) -> boo
 
 /// One turn of `ottla adopt`. An offset beyond the end of a copy becomes that end. Returns the groups that are in use.
 pub(super) async fn follow(clusters: &mut Clusters, options: &Options, survey: &Survey, ends: &Offsets) -> Result<Vec<String>> {
-    let (mut groups, present) = clusters
-        .retry(async |it| Ok((it.source.groups(Pending::Ignore).await?, it.target.groups(Pending::Ignore).await?)))
+    // In this order, an offset that another command copies meanwhile does not look as if the source had gone back.
+    let (present, mut groups) = clusters
+        .retry(async |it| Ok((it.target.groups(Pending::Ignore).await?, it.source.groups(Pending::Ignore).await?)))
         .await?;
     hide_aborted_records(clusters, survey).await?;
     let mut gone = lacking(&present, &groups, survey);
@@ -60,10 +61,33 @@ pub(super) async fn follow(clusters: &mut Clusters, options: &Options, survey: &
         let original = std::mem::replace(offset, *end.min(offset));
         // The ends may be old, so an offset goes back only after that of the source has.
         let own = present.get(id).and_then(|own| own.offset(at));
-        own.is_none_or(|(own, metadata)| *own < *offset || (original < *own && metadata.starts_with(MARK)))
+        own.is_none_or(|(own, metadata)| {
+            *own < *offset || (original < *own && (metadata.starts_with(MARK) || present[id].is_share))
+        })
     });
     in_use.extend(clusters.target.import_offsets(marked(groups), &survey.followed).await?);
     Ok(in_use)
+}
+
+/// The groups that have members in this cluster, and so take no offsets.
+pub(super) async fn active_groups(target: &mut Cluster) -> Result<Vec<String>> {
+    let groups = target.retry(async |target| target.groups(Pending::Ignore).await).await?;
+    Ok(groups.into_iter().filter(|(_, group)| group.has_members).map(|(id, _)| id).collect())
+}
+
+/// Names the groups whose offsets can't follow.
+pub(super) async fn warn_of_groups(clusters: &mut Clusters, survey: &Survey) -> Result<()> {
+    let active = active_groups(&mut clusters.target).await?;
+    if active.is_empty() {
+        return Ok(());
+    }
+    let originals = clusters.source.retry(async |source| source.groups(Pending::Ignore).await).await?;
+    for id in active {
+        if originals.get(&id).is_some_and(|group| group.places().any(|(at, _)| survey.follows(&at.topic))) {
+            warn(format!("group {id} is in use in Ottla, so its offsets don't follow the source"));
+        }
+    }
+    Ok(())
 }
 
 /// The other settings of a share group come with `finish`. This one can't wait, because the source may be lost by then.
@@ -86,8 +110,13 @@ pub(super) async fn opened(target: &mut Cluster, options: &Options, survey: &Sur
 }
 
 /// Takes the mark off after the opening, and undoes the turns of other commands just before it. Returns the groups that are in use.
-/// `target` must have the id [`FINISH_CLIENT_ID`].
-pub(super) async fn restore_final(target: &mut Cluster, finals: &Groups, survey: &Survey) -> Result<Vec<String>> {
+/// `target` must have the id [`FINISH_CLIENT_ID`]. The user knows that the `ignored` groups have got no offsets.
+pub(super) async fn restore_final(
+    target: &mut Cluster,
+    finals: &Groups,
+    ignored: &[String],
+    survey: &Survey,
+) -> Result<Vec<String>> {
     let present = target.retry(async |target| target.groups(Pending::Ignore).await).await?;
     let mut gone = lacking(&present, finals, survey);
     keep_offsets(&mut gone, |_, _, (_, metadata)| metadata.starts_with(MARK));
@@ -102,6 +131,7 @@ pub(super) async fn restore_final(target: &mut Cluster, finals: &Groups, survey:
     keep_offsets(&mut spoilt, |id, at, (last, _)| {
         own(id, at).is_none_or(|(own, _)| finals[id].is_share && (!present[id].is_share || own < last))
     });
+    spoilt.retain(|id, _| !ignored.contains(id));
     let lost =
         some_of(spoilt.iter().flat_map(|(id, it)| it.places().map(move |(at, offset)| format!("{offset} of {id} in {at}"))));
     if lost.is_empty() {

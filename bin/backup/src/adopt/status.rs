@@ -4,7 +4,7 @@ use super::compare::Position;
 use super::survey::{Options, REMEDY};
 use crate::error::{Result, some_of};
 use crate::host::{self, say};
-use crate::progress::Progress;
+use crate::progress::{Progress, warn};
 use crate::topics::Pair;
 use ottla_client::TopicPartition;
 use ottla_core::protocol::ErrorCode;
@@ -67,6 +67,9 @@ pub(super) async fn show(options: &Options, print: &Print) -> Result<()> {
     report.add(section);
     host::report(print, &report)?;
     clusters.warn_of_acls(&survey).await;
+    if let Err(error) = super::offsets::warn_of_groups(&mut clusters, &survey).await {
+        warn(format!("the groups can't be compared: {error}"));
+    }
     if stopped.is_empty() {
         clusters.require_none_left(&survey).await
     } else {
