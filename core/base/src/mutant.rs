@@ -420,6 +420,8 @@ catalogue! {
     BusyFollowerStaysAwake = 296,
     /// A commit does not bring a resting partition back into the requests of its fetch sessions.
     SessionMissesCommit = 297,
+    /// An append that is written only once overtakes those that wait in memory for its segment.
+    SingleWriteOvertakesTail = 298,
 }
 
 impl Mutant {

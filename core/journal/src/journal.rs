@@ -157,6 +157,10 @@ impl Journal {
         self.is_wanted = true;
         let bytes = encoded_length(file, position, length);
         if self.is_better_alone(file, length, host) {
+            if self.rules.mutant.is(Mutant::SingleWriteOvertakesTail) {
+                host.perform(operation);
+                return None;
+            }
             return Some(operation);
         }
         if position == 0 || self.excluded.contains(&log_id) || host.is_behind(log_id) || !self.make_space(bytes, host) {

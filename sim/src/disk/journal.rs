@@ -290,10 +290,13 @@ impl Host for SimDisk {
             || self.damaged_bytes > 0 && self.is_shortened()
     }
 
-    fn will_sync(&self, file: FileName) -> bool {
-        // Each simulated append has an fsync of its own. If all could be joined, a busy log would never return to the journal.
-        self.journal.steps.is_multiple_of(4)
-            && self.pending.values().any(|op| matches!(op.action, DiskAction::Append { file: other, .. } if other == file))
+    // The journal must be right with any answers to these two. True ones would seldom meet a tail.
+    fn will_sync(&self, _: FileName) -> bool {
+        self.journal.steps.wrapping_add(self.journal.now).is_multiple_of(3)
+    }
+
+    fn has_spare_fsyncs(&self) -> bool {
+        !self.journal.steps.is_multiple_of(4)
     }
 
     fn write(&mut self, file: FileName, position: u64, data: &[Bytes]) -> bool {
