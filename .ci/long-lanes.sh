@@ -57,7 +57,7 @@ lane_adopt() { need_binary && with_reason python3 tests/lanes/adopt.py; }
 lane_storage() {
   need_confluent
   need_binary
-  with_reason "$VENV/bin/python" tests/lanes/storage.py
+  KAFKA_OTTLA_DISK_THREADS_ENABLE=true with_reason "$VENV/bin/python" tests/lanes/storage.py
 }
 
 # A cluster with every feature is backed up, restored and adopted, with kills at each step; needs Java.
@@ -223,7 +223,7 @@ lane_bench() {
 }
 
 # 10,000 partitions on brokers with a fifth of a core each need few elections, and stay asleep.
-lane_starved() { need_binary && python3 tests/lanes/starved.py; }
+lane_starved() { need_binary && KAFKA_OTTLA_DISK_THREADS_ENABLE=true python3 tests/lanes/starved.py; }
 
 # After many changes, the controller's log is still short, and a broker needs little more memory than in a new cluster.
 lane_start() {

@@ -91,7 +91,8 @@ fn a_move_waits_until_its_new_folder_has_deleted_a_cancelled_copy() {
 fn a_task_runs_after_the_operations_of_its_round() {
     let mut fixture = Fixture::with_log_in(1);
     let (disk, (sender, length)) = (fixture.folders.disk(1), channel());
-    disk.take(DiskOp { id: DiskId(99), action: append(segment(LOG, 1), 3, b"def") });
+    disk.take(DiskOp { id: DiskId(98), action: append(segment(LOG, 1), 3, b"de") });
+    disk.take(DiskOp { id: DiskId(99), action: append(segment(LOG, 1), 5, b"f") });
     disk.tell(move |disk| _ = sender.send(disk.lengths[&segment(LOG, 1)]));
     assert_eq!(length.recv(), Ok(6));
 }
