@@ -4,7 +4,7 @@
 //! broker one message (a *pulse*) per heartbeat interval, to show that it is alive. A leader sleeps only if the brokers of all
 //! its followers send pulses; older Ottla releases send none. `raft/group/sleep.rs` says when a replica may sleep.
 //!
-//! A sleeping replica wakes, and wakes its leader or its followers, when:
+//! A replica that wakes tells the other replicas, unless its leader has woken it. It wakes when:
 //! - it has any work, such as a record or a Raft message with news, or is removed;
 //! - the connection to the broker of its leader or of a follower breaks, or that broker's pulses stop;
 //! - it has slept for some minutes. So a lost message never leaves a partition without a leader for ever.
@@ -156,7 +156,7 @@ impl Sleepers {
         }
     }
 
-    /// Wakes a sleeping replica, and the other replicas of its log.
+    /// Wakes a sleeping replica. It tells the others as [`Sleepers::remove`] does.
     pub(super) fn wake(&mut self, config: &ReplicasConfig, now: Instant, group: &mut RaftGroup, outbox: &mut Outbox) {
         self.remove(config, group, outbox);
         self.awake.insert(group.id());
@@ -164,7 +164,7 @@ impl Sleepers {
         group.wake(config, now, silence.unwrap_or(0));
     }
 
-    /// Forgets a replica. If it sleeps, wakes the other replicas of its log.
+    /// Forgets a replica. If it sleeps, wakes the other replicas of its log, unless its leader has done so.
     pub(super) fn remove(&mut self, config: &ReplicasConfig, group: &RaftGroup, outbox: &mut Outbox) {
         self.awake.remove(&group.id());
         if let Some(until) = group.sleeps_until() {
