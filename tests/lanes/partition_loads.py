@@ -265,9 +265,10 @@ def cold_reader(old: Topic, topic: Topic, seconds: int) -> Figures:
     evict(old.cluster.brokers[0], old.name)
     time.sleep(EVICTION_SECONDS)
     seconds = min(seconds, COLD_SECONDS_MAX)
-    alone = topic.bench("produce", STEADY + "all", seconds)
     # Kafka reads through the page cache, and would otherwise wait for memory from the host.
     warm(old.cluster.folder, old.stored_bytes())
+    os.sync()
+    alone = topic.bench("produce", STEADY + "all", seconds)
     with concurrent.futures.ThreadPoolExecutor() as pool:
         reader = pool.submit(old.bench, "consume", "--once", seconds)
         beside = topic.bench("produce", STEADY + "all", seconds)

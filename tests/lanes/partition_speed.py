@@ -12,7 +12,7 @@ says otherwise. Brokers and load share all cores. The systems take turns (A B C 
 - The reader of old records runs for at most 2 s, after its topic has left the page cache.
 - Kafka's clients have their default settings, and send a fixed number of records.
 - The rows "CPU time" (--rows ceiling) have a network thread and a disk thread, as on a larger machine. They show each kind of thread.
-- Without --rows, only some rows have three replicas, or a Kafka that fsyncs. Three Kafka brokers run only on six cores or more.
+- Without --rows, only some rows have three replicas, or a Kafka that fsyncs. Three Kafka brokers then need six cores.
 
 A measurement that breaks prints its reason to standard error, and the others go on. The exit status is then 1. No figure fails a run.
 """
@@ -170,9 +170,11 @@ class Run:
 
     def compare(self) -> None:
         chosen = self.options.rows or (ROWS if self.replicas == 1 else REPLICATED)
+        is_starved = not self.options.rows and self.replicas > 1 and (os.cpu_count() or 1) < KAFKA_CORES * self.replicas
+        if is_starved:
+            print("Three Kafka brokers would starve each other on this machine. They run only with --rows.", file=sys.stderr)
         for row, (partitions, title) in ROWS.items():
             is_about_reads = row in ("fetch", "cold", "session")
-            is_starved = self.replicas > 1 and len(os.sched_getaffinity(0)) < KAFKA_CORES * self.replicas
             left_out = {
                 "kafka": is_starved,
                 "flushing": is_starved or is_about_reads or row not in (self.options.rows or FLUSHING),
