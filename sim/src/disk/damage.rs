@@ -208,6 +208,13 @@ impl SimDisk {
         if is_segment && slot.overwrite(position, bytes) || !others.is_empty() {
             changes.extend(others.into_iter().chain([file]).map(|file| DiskChange::Rewritten { file }));
         }
+        // A failed fsync may have left zeros in an index. If the broker changes only those, it restores the original.
+        if matches!(file, FileName::Index { .. })
+            && (position, end) == (0, len64(&slot.data))
+            && slot.data.iter().zip(bytes).all(|(old, new)| old == new || *old == 0)
+        {
+            slot.data.copy_from_slice(bytes);
+        }
         slot.show(position, bytes);
         slot.rot.length = slot.rot.length.map(|length| length.max(end)).filter(|length| *length < len64(&slot.data));
         (slot.rot.is_missing, slot.is_named) = (false, true);
