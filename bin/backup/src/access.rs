@@ -5,9 +5,9 @@ use crate::cluster::Cluster;
 use crate::error::Result;
 use crate::letters::LETTER_SETTINGS;
 use crate::progress::warn;
-use crate::topics::{Settings, Topic};
-use ottla_client::{Failure, Resource, Target, TopicPartition};
-use ottla_core::api::backup::{BackupOrder, read_again_setting, stored_upsertion};
+use crate::topics::Settings;
+use ottla_client::{Failure, Resource, Target};
+use ottla_core::api::backup::{BackupOrder, stored_upsertion};
 use ottla_core::config::Source;
 use ottla_core::protocol::ErrorCode;
 use ottla_core::protocol::messages::{alter_user_scram_credentials as alter_users, list_config_resources};
@@ -199,14 +199,6 @@ impl Cluster {
             }
         }
         Ok(())
-    }
-
-    /// The partitions of these topics in which a broker has found a batch of another one. Earlier copies may have it.
-    pub(crate) async fn misread(&mut self, topics: impl IntoIterator<Item = &Topic>) -> Result<BTreeSet<TopicPartition>> {
-        let settings = self.client.configs_async(&Resource { kind: Resource::BROKER, name: String::new() }, &[]).await?;
-        let names: BTreeSet<String> = settings.iter().map(|it| it.name.to_string()).collect();
-        let partitions = topics.into_iter().flat_map(Topic::partitions);
-        Ok(partitions.filter(|at| names.contains(&read_again_setting(&at.topic, at.partition))).collect())
     }
 
     pub(crate) async fn overrides(&mut self, resource: &Resource) -> Result<Settings> {

@@ -12,7 +12,7 @@
 //! | `target`, `import`, `origin` | creates and opens the topics of an import; writes their batches; names their sources |
 //! | `fence` | keeps a stalled command from changing topics that are open or replaced |
 //! | `topics`, `groups`, `access`, `letters` | reads and writes all that is no record |
-//! | `cluster`, `fetch` | finds leaders, and reads whole batches |
+//! | `cluster`, `fetch`, `foreign` | finds leaders; reads whole batches; asks which of them are in doubt |
 //! | `host`, `real` | all that a command asks of its surroundings; the only file with I/O |
 //! | `parallel`, `progress`, `error`, `limits` | tasks, messages and bounds |
 //! | `mutant` | deliberate bugs for the simulation in `tests/moves` |
@@ -26,6 +26,7 @@ mod cluster;
 mod error;
 mod fence;
 mod fetch;
+mod foreign;
 mod groups;
 #[doc(hidden)]
 pub mod host;

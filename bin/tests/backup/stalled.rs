@@ -101,6 +101,15 @@ fn a_late_finish_writes_no_offset_of_a_share_group() {
 }
 
 #[test]
+fn a_backup_fails_if_a_broker_finds_a_foreign_batch_meanwhile() {
+    let (broker, requests) = relay::start("late-finding", "ottla-backup");
+    produce(&broker, "orders", "a\n");
+    let find = || _ = broker.print(&words("config set --all-brokers backup.read.again.orders-0=true"));
+    let (is_done, said) = stall(&broker, requests, &format!("backup create --to {}", place(&broker)), ApiKey::Fetch, find);
+    assert!(!is_done && said.contains("a batch of another partition"), "{said}");
+}
+
+#[test]
 fn the_fence_holds_as_soon_as_one_of_its_topics_is_open() {
     let target = start("fence");
     target.print(&words("topic create closed --config ottla.import=test"));

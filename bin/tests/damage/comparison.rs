@@ -137,6 +137,10 @@ fn two_replicas_that_differ_are_reported_and_stay_until_the_operator_decides() {
     assert!([0, 1].map(|place| cluster.bytes_at(place, "orders", swap.offset)) == [swap.own.clone(), swap.foreign.clone()]);
 
     cluster.wait_for_record();
+    let backup = format!("backup create --to {}", cluster.brokers[0].folder.join("place").display());
+    has(&cluster.fail(&backup), "its replicas differed");
+    cluster.print("config delete --all-brokers backup.read.again.orders-0");
+    cluster.wait_for_record();
     let (file, ..) = cluster.batch(1, "orders", swap.offset);
     cluster.brokers[1].restart_after(|_| fs::remove_file(file).unwrap());
     cluster.until("the report ends", || cluster.brokers[0].tool(&["damage", "list"]).status.success());

@@ -71,6 +71,9 @@ impl Finish {
         // While `ottla adopt` was away, the source may have compacted a tombstone or a marker away.
         let mut doubted = survey.partitions();
         let misread = or_nothing("findings of damage", clusters.source.misread(survey.originals()).await)?;
+        if let Some(tie) = clusters.source.ties(&misread).await?.first() {
+            return Err(format!("{tie}; see `ottla damage list` at the source").into());
+        }
         doubted.retain(|(pair, at)| pair.original.is_compacted() && !self.skip_verify || misread.contains(at));
         super::status::require_equal(&self.options, &doubted).await?;
         let opened = some_of(opened(&mut clusters.target, &self.options, &survey).await?);
@@ -97,7 +100,8 @@ impl Finish {
         settled
             .await
             .map_err(|error| format!("the topics are open, but may lack the newest records, offsets or ACLs: {error}"))?;
-        say!("{} topics and {} groups have moved. Start the clients with Ottla's address.", survey.followed.len(), groups.len());
+        let moved = groups.keys().filter(|id| !ignored.contains(id)).count();
+        say!("{} topics and {moved} groups have moved. Start the clients with Ottla's address.", survey.followed.len());
         Ok(())
     }
 

@@ -104,8 +104,8 @@ impl<'a> Copier<'a> {
             let name = read_again_setting(&topic.name, at.partition);
             if misread.contains(&at) && locked(&self.logs).remove(&folder(topic, at.partition)).is_some() {
                 warn(format!(
-                    "earlier backups may have a batch of another partition in {at}, so this one reads it again; when each place has \
-                     a new backup, run `ottla config delete --all-brokers {name}`"
+                    "earlier backups may have a batch of another partition in {at}, so this one reads it again; when \
+                     `ottla damage list` is empty and each place has a later backup, run `ottla config delete --all-brokers {name}`"
                 ));
             }
         }

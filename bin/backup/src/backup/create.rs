@@ -81,6 +81,7 @@ impl Create {
         let copier = if self.full { Copier::full(repository).await } else { Copier::incremental(repository).await }?;
         let chosen = self.topics(cluster).await?;
         let misread = cluster.misread(&chosen).await?;
+        let lacks = cluster.ties(&misread).await?;
         copier.distrust(&misread, &chosen);
         let (topics, Cut { mut groups, time_ms, .. }) = self.copy_to_a_cut(cluster, &copier).await?;
         keep_topics(&mut groups, |name| topics.binary_search_by(|topic| topic.name.as_str().cmp(name)).is_ok());
@@ -94,7 +95,7 @@ impl Create {
             selection: is_partial.then(|| self.choice()),
             job: self.job.name().map(str::to_owned),
             is_without_users: self.without_users,
-            lacks: Vec::new(),
+            lacks,
             is_full: false,
             topics: copier.finished(&topics, &cluster.away, &owner).await?,
             groups,

@@ -44,7 +44,7 @@ pub(super) struct Manifest {
     pub job: Option<String>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_without_users: bool,
-    /// A sentence for each gap that belongs to no partition of the backup.
+    /// A sentence for each gap that has no offsets.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub lacks: Vec<String>,
     /// Whether it is the draft of a run that trusts no earlier object.

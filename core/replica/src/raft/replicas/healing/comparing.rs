@@ -351,6 +351,10 @@ impl Replicas {
     /// The replica has looked at a tie again. It lasts until the replica that differed has been heard.
     fn tie_compared(&mut self, log_id: LogId, found: Option<(Hole, BrokerId)>, is_heard: impl Fn(BrokerId) -> bool) {
         let Some(tie) = self.healing.comparing.ties.get_mut(&log_id) else { return };
+        // Also at its end, because the operator may have deleted the record meanwhile.
+        if tie.looks >= 2 {
+            self.healing.misled.insert(log_id);
+        }
         match found {
             Some(found) => (tie.place, tie.other) = found,
             None if is_heard(tie.other) => return self.end_tie(log_id),
