@@ -61,3 +61,12 @@ fn a_seed_gives_the_same_run_twice_over_madsim() {
     let (one, two) = (run_madsim(3, &Options::default()), run_madsim(3, &Options::default()));
     assert_eq!(one, two);
 }
+
+/// A start has passed a moved offset of the archive; a follower's late message meets its leader's next sleep.
+#[test]
+fn seeds_with_rare_cases_pass() {
+    for base in [3_373, 4_504] {
+        let summary = campaign::run(&Campaign { base, is_madsim: true, ..hunting(Mutant::None) }, |_| ());
+        assert!(summary.failures.is_empty(), "{}", summary.failures[0]);
+    }
+}

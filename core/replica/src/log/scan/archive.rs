@@ -200,6 +200,13 @@ impl ArchiveScan {
         (self.damage, self.rest, self.need) = (None, Bytes::new(), 0);
     }
 
+    /// Takes the whole file for damaged.
+    pub(super) fn doubt_file(&mut self) {
+        if self.damage.is_some() {
+            (self.present, self.has_filler) = (None, false);
+        }
+    }
+
     fn damaged(&mut self, what: &str) {
         self.is_reading = false;
         let name = self.wanted.front().map(|wanted| wanted.name);

@@ -350,6 +350,11 @@ impl LogScan {
         is_whole.then(|| Span { chains: self.archive.listed_chains(), ..span.clone() })
     }
 
+    /// If the scan waits in the archive, it waits at the start of that file instead.
+    pub(crate) fn doubt_archived_file(&mut self) {
+        self.archive.doubt_file();
+    }
+
     /// How many bytes the damaged file of the archive should have from this position on.
     pub(crate) fn archived_rest(&self, position: u64, bytes_max: u32) -> u32 {
         at_most(self.archive.listed_length().unwrap_or(0).saturating_sub(position), bytes_max)

@@ -221,6 +221,10 @@ impl Replicas {
             self.write_fillers(log_id, hole, fillers, out);
             return false;
         }
+        if failure.is_final && attempt.said().any(|(_, answer)| answer.verdict == Verdict::Whole) {
+            // Whole bytes don't fit here, so an earlier batch may have moved to a higher offset.
+            held.scan.doubt_archived_file();
+        }
         let has_help = attempt.said().any(|(_, answer)| matches!(answer.verdict, Verdict::Whole | Verdict::Gone));
         if !failure.is_final || !attempt.is_answered_by_all() || has_help {
             return false;
