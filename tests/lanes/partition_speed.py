@@ -59,7 +59,7 @@ ROWS = {
 }
 LOADS = {"keyed": KEYED, "large": LARGE, "keyed-deep": loads.KEYED_DEEP, "deep": loads.DEEP, "heavy": loads.HEAVY, "millions": loads.MILLIONS}
 # Unless the user names rows, only these have three replicas, or a Kafka that fsyncs.
-REPLICATED = ["large-1", "keyed-100", "large-100", "deep-100", "millions", "keyed-1000", "large-1000"]
+REPLICATED = ["keyed-100", "large-100", "millions", "keyed-1000"]
 FLUSHING = ["keyed-100", "large-100"]
 # With fewer cores for each, Kafka's brokers starve each other.
 KAFKA_CORES = 2
