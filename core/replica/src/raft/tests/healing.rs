@@ -272,6 +272,9 @@ fn a_running_replica_with_other_batches_than_it_wrote_copies_the_leader() {
             data[bytes.start + 17..][..4].copy_from_slice(&crc.to_be_bytes());
         });
         cluster.scrub(5_000);
+        assert_eq!(cluster.snapshots, 0, "the broker has to record the finding first");
+        assert!(cluster.nodes[victim].as_mut().expect("it runs").replicas.misled_logs().remove(&GROUP));
+        cluster.pass(5_000);
         assert_eq!((cluster.snapshots, cluster.damage(victim)), (1, vec![]));
         assert!(cluster.content(victim).starts_with(&whole));
         cluster.write(3);
