@@ -110,13 +110,15 @@ class Run:
 
     def warm_up(self, cluster: Cluster) -> None:
         """Small requests make the JVM compile the most code for the fewest bytes."""
-        topic, seconds = self.topic(cluster, 100), max(1, self.options.warm_up // 10)
-        # New connections and deleted segments make the JVM compile some code again.
-        for _ in range(2):
+        topic, seconds = self.topic(cluster, 100), max(1, self.options.warm_up // 8)
+        # Deleted segments make the JVM compile some code again.
+        for is_first in (True, False):
             topic.bench("produce", SINGLE, 2 * seconds)
             topic.bench("produce", loads.bounded(topic, KEYED), seconds)
-            topic.bench("consume", "--fetch-bytes 4096", seconds)
-            topic.bench("produce", loads.bounded(topic, LARGE), seconds)
+            if is_first:
+                # It reads from offset 0.
+                topic.bench("consume", "--fetch-bytes 4096", seconds)
+                topic.bench("produce", loads.bounded(topic, LARGE), seconds)
             topic.empty()
 
     def topic(self, cluster: Cluster, partitions: int) -> Topic:
@@ -211,7 +213,7 @@ def parse_options() -> argparse.Namespace:
     parser.set_defaults(rows=[])
     parser.add_argument("--seconds", type=int, default=2, help="the length of a run (2)")
     parser.add_argument("--repeats", type=int, default=5, help="the runs for each cell (5)")
-    parser.add_argument("--warm-up", type=int, default=100, help="the seconds of load before Kafka's first run (100)")
+    parser.add_argument("--warm-up", type=int, default=80, help="the seconds of load before Kafka's first run (80)")
     parser.add_argument("--broker", help="Ottla's binary ($OTTLA, or target/dist/ottla)")
     parser.add_argument("--load", help="the binary for `ottla bench` (that of the broker)")
     parser.add_argument("--earlier", help="an earlier binary of Ottla, for the rows with one partition and those of CPU time")
