@@ -2,6 +2,7 @@
 import base64
 import copy
 import hashlib
+import threading
 from pathlib import Path
 
 from brokers import Cluster
@@ -102,6 +103,7 @@ class ExpiringKeys:
         # Old keys still serve the requests that were under way: those of a command with one partition, or those of a broker too.
         self.under_way = 16 if has_key_file else 3
         self.expired: dict[str, int] = {}
+        self.renewing = threading.Lock()
         self.renew()
         site.proxy.rule = self.rule
 
@@ -121,9 +123,10 @@ class ExpiringKeys:
             self.expired[token] += 1
         if not token or self.expired.get(token, 0) > self.under_way:
             return 400, "ExpiredToken"
-        if request.path.endswith(".log") and token == self.token:
-            self.renew()
-            self.expired[token] = 0
+        with self.renewing:
+            if request.path.endswith(".log") and token == self.token:
+                self.renew()
+                self.expired[token] = 0
         return None
 
 
