@@ -141,10 +141,20 @@ fn two_replicas_that_differ_are_reported_and_stay_until_the_operator_decides() {
     has(&cluster.fail(&backup), "its replicas differed");
     cluster.print("config delete --all-brokers backup.read.again.orders-0");
     cluster.wait_for_record();
+    let trust = "config delete --all-brokers backup.replicas.differ.orders-0";
+    cluster.print(trust);
+    has(&cluster.fail(&backup), trust);
+    cluster.until("the tie is recorded", || cluster.print("config get --all-brokers").contains("backup.replicas.differ"));
+    cluster.restart();
+    has(&cluster.fail(&backup), trust);
+    cluster.fail("damage scrub");
     let (file, ..) = cluster.batch(1, "orders", swap.offset);
     cluster.brokers[1].restart_after(|_| fs::remove_file(file).unwrap());
     cluster.until("the report ends", || cluster.brokers[0].tool(&["damage", "list"]).status.success());
     assert!(cluster.has_own(&swap));
+    cluster.scrub();
+    cluster.print(trust);
+    cluster.until("a backup is whole", || cluster.brokers[0].tool(&Vec::from_iter(backup.split(' '))).status.success());
     cluster.finish();
 }
 
@@ -173,6 +183,7 @@ fn a_backup_or_a_move_after_the_repair_inherits_no_foreign_batch() {
     cluster.until("the repair says why it waits", || said().contains("backup.read.again"));
     assert!(!cluster.has_own(&swap));
     cluster.restart();
+    has(&cluster.fail(&format!("backup create --to {place}")), "no room for findings");
     set_others(&cluster, None);
     cluster.scrub();
     cluster.wait_for_record();

@@ -36,6 +36,13 @@ pub fn read_again_setting(topic: &str, partition: i32) -> String {
     format!("backup.read.again.{topic}-{partition}")
 }
 
+/// While all brokers have this setting, the partition's leader may serve a batch of another one. Only the operator deletes it.
+#[doc(hidden)]
+#[must_use]
+pub fn replicas_differ_setting(topic: &str, partition: i32) -> String {
+    format!("backup.replicas.differ.{topic}-{partition}")
+}
+
 /// A request of `ottla backup` to one broker.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]

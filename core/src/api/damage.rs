@@ -9,6 +9,7 @@
 //! replica        topic  partition
 //! place          topic  partition  position  bytes  offset  offset_end  is_lost  is_offline  path
 //! full           path of a data folder
+//! crowded
 //! ```
 //!
 //! The documentation of a place is its refusal. The path of an object of tiered storage begins with `remote:`. If such a place is not
@@ -24,6 +25,7 @@ use core::str::FromStr;
 
 const KEY: &str = "ottla.damage";
 const FULL: &str = "full";
+const CROWDED: &str = "crowded";
 pub(crate) const REMOTE_PATH: &str = "remote:";
 
 /// A topic and the number of one of its partitions.
@@ -223,4 +225,16 @@ pub(crate) fn full_folder_row(path: &str) -> Configs {
 #[doc(hidden)]
 pub fn full_folders(rows: &[Configs]) -> impl Iterator<Item = &str> {
     rows.iter().filter(|row| row.name.as_str() == FULL).filter_map(|row| row.value.as_deref())
+}
+
+/// The row which says that the settings of all brokers have no room for a record of a foreign batch.
+pub(crate) fn crowded_row() -> Configs {
+    Configs { name: CROWDED.into(), ..Configs::default() }
+}
+
+/// Whether the settings of a response have that row.
+#[doc(hidden)]
+#[must_use]
+pub fn is_crowded(rows: &[Configs]) -> bool {
+    rows.iter().any(|row| row.name.as_str() == CROWDED)
 }

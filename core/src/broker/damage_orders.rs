@@ -2,7 +2,7 @@
 
 use super::Broker;
 use crate::api::ReplyTo;
-use crate::api::damage::{DamageOrder, DamageReport, DamagedPlace, PartitionName, full_folder_row};
+use crate::api::damage::{DamageOrder, DamageReport, DamagedPlace, PartitionName, crowded_row, full_folder_row};
 use crate::api::describe_configs::BROKER;
 use crate::controller::Refusal;
 use crate::disk::Folder;
@@ -59,7 +59,8 @@ impl Broker {
         let mut result = Results { resource_type: BROKER, ..Results::default() };
         match self.obey(now, reply, order, folders) {
             Ok(report) => {
-                result.configs = report.encode().into_iter().chain(self.full_folders(folders).map(full_folder_row)).collect()
+                result.configs = report.encode().into_iter().chain(self.full_folders(folders).map(full_folder_row)).collect();
+                result.configs.extend((!self.has_room_for_findings()).then(crowded_row));
             }
             Err(refusal) => (result.error_code, result.error_message) = (refusal.code.code(), Some(refusal.message.into())),
         }

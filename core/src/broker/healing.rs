@@ -1,12 +1,13 @@
 //! The operator's way to damaged files, their repair and the scrubber. `raft/replicas/healing.rs` does the work.
 
 use super::Broker;
-use crate::api::backup::read_again_setting;
-use crate::config::{Change, Edit};
+use crate::api::backup::{read_again_setting, replicas_differ_setting};
+use crate::config::{Change, Edit, values_bytes};
 use crate::controller::{ConfigChange, ConfigResource, ConfigTarget, ControllerRequest, HEALING_LEVEL};
 use crate::disk::FileName;
 use crate::error::Fatal;
 use crate::ids::{LogId, Offset};
+use crate::limits::{CONFIG_BYTES_MAX, CONFIG_KEYS_MAX};
 use crate::mutant::Mutant;
 use crate::output::{Output, Outputs};
 use crate::raft::{Damage, HealingNews, HealingTotals, ScrubRules};
@@ -14,6 +15,10 @@ use crate::time::Now;
 
 /// Milliseconds between two requests of [`Broker::warn_backups`].
 const WARNING_PAUSE_MS: u64 = 1_000;
+/// One such request adds at most so many settings, because the controller refuses it as a whole if they don't fit.
+const FINDINGS_AT_ONCE: usize = 8;
+/// More than the bytes of one of them, with the longest name of a topic.
+const FINDING_BYTES: usize = 512;
 
 impl Broker {
     /// The damage that this broker knows of, by log and file.
@@ -62,22 +67,32 @@ impl Broker {
 
     /// Records in the cluster's metadata that a backup may have copied a foreign batch. It asks again until it sees the record.
     pub(super) fn warn_backups(&mut self, now: Now) {
-        if self.local.replicas.misled_logs().is_empty() {
+        if self.local.replicas.misled_logs().is_empty() && self.local.replicas.tied_logs().next().is_none() {
             return;
         }
         let (cluster, mut edits) = (self.local.controller.state(), Vec::new());
-        self.local.replicas.misled_logs().retain(|log_id| {
-            let name = cluster.place_of(*log_id).map(|(topic, partition, _)| read_again_setting(&topic.name, partition));
+        let mut is_missing = |log_id: LogId, setting: fn(&str, i32) -> String| {
+            let name = cluster.place_of(log_id).map(|(topic, partition, _)| setting(&topic.name, partition));
             let name = name.filter(|name| !cluster.configs(&ConfigResource::AllBrokers).contains_key(name));
             edits.extend(name.clone().map(|name| (name, Edit::Set("true".to_owned()))));
             name.is_some()
-        });
+        };
+        self.local.replicas.misled_logs().retain(|log_id| is_missing(*log_id, read_again_setting));
+        self.local.replicas.tied_logs().for_each(|log_id| _ = is_missing(log_id, replicas_differ_setting));
         if !edits.is_empty() && self.backups_warned_until <= now.monotonic {
             self.backups_warned_until = now.monotonic.plus_ms(WARNING_PAUSE_MS);
+            edits.truncate(FINDINGS_AT_ONCE);
             let changes =
                 vec![ConfigChange { target: ConfigTarget::Other(ConfigResource::AllBrokers), change: Change::Edit(edits) }];
             self.local.controller.submit(now, ControllerRequest::AlterConfigs { changes, validate_only: false }, None);
         }
+    }
+
+    /// Whether the controller would accept such a record.
+    pub(super) fn has_room_for_findings(&self) -> bool {
+        let settings = self.cluster().configs(&ConfigResource::AllBrokers);
+        settings.len() + FINDINGS_AT_ONCE <= CONFIG_KEYS_MAX
+            && values_bytes(settings) + FINDINGS_AT_ONCE * FINDING_BYTES <= CONFIG_BYTES_MAX
     }
 
     /// A read of so many bytes for the records from `from` on has met damage.

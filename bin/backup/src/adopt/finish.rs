@@ -7,6 +7,7 @@ use super::offsets::{active_groups, marked, opened, remove_gone, restore_final, 
 use super::survey::{Clusters, NOTHING_ADOPTED, Options, REMEDY, Survey, ids, or_nothing, origin};
 use crate::cluster::{Cluster, Extents};
 use crate::error::{Result, some_of};
+use crate::foreign::Findings;
 use crate::groups::{ActiveGroups, Groups, Pending, keep_topics};
 use crate::host::{self, say};
 use crate::mutant::Mutant;
@@ -70,9 +71,10 @@ impl Finish {
         let groups = self.groups(&mut clusters.source, &survey).await?;
         // While `ottla adopt` was away, the source may have compacted a tombstone or a marker away.
         let mut doubted = survey.partitions();
-        let misread = or_nothing("findings of damage", clusters.source.misread(survey.originals()).await)?;
-        if let Some(tie) = clusters.source.ties(&misread).await?.first() {
-            return Err(format!("{tie}; see `ottla damage list` at the source").into());
+        let known = or_nothing("reports of damage", clusters.source.doubts_of_leaders(survey.originals()).await)?;
+        let Findings { misread, doubts } = or_nothing("findings of damage", clusters.source.findings(survey.originals()).await)?;
+        if let Some(doubt) = doubts.union(&known).next() {
+            return Err(format!("at the source, {doubt}").into());
         }
         doubted.retain(|(pair, at)| pair.original.is_compacted() && !self.skip_verify || misread.contains(at));
         super::status::require_equal(&self.options, &doubted).await?;

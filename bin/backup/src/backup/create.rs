@@ -11,6 +11,7 @@ use super::repository::{Repository, StoreConfig};
 use crate::access::{Users, acl_row};
 use crate::cluster::{Cluster, Extents};
 use crate::error::{Result, some_of};
+use crate::foreign::Findings;
 use crate::groups::keep_topics;
 use crate::host::{self, say};
 use crate::limits::CUT_ATTEMPTS_MAX;
@@ -80,8 +81,7 @@ impl Create {
         let owner = cluster.identified_owner().await?;
         let copier = if self.full { Copier::full(repository).await } else { Copier::incremental(repository).await }?;
         let chosen = self.topics(cluster).await?;
-        let misread = cluster.misread(&chosen).await?;
-        let lacks = cluster.ties(&misread).await?;
+        let Findings { misread, mut doubts } = cluster.findings(&chosen).await?;
         copier.distrust(&misread, &chosen);
         let (topics, Cut { mut groups, time_ms, .. }) = self.copy_to_a_cut(cluster, &copier).await?;
         keep_topics(&mut groups, |name| topics.binary_search_by(|topic| topic.name.as_str().cmp(name)).is_ok());
@@ -95,7 +95,7 @@ impl Create {
             selection: is_partial.then(|| self.choice()),
             job: self.job.name().map(str::to_owned),
             is_without_users: self.without_users,
-            lacks,
+            lacks: Vec::new(),
             is_full: false,
             topics: copier.finished(&topics, &cluster.away, &owner).await?,
             groups,
@@ -104,7 +104,14 @@ impl Create {
             acls: cluster.acls().await?.iter().flatten().map(acl_row).collect(),
             quotas: cluster.quotas().await?,
         };
-        if let Some(at) = cluster.misread(&topics).await?.difference(&misread).next() {
+        match cluster.doubts_of_leaders(&topics).await {
+            Ok(known) => doubts.extend(known),
+            Err(error) => _ = doubts.insert(format!("records may be wrong: the leaders' damage is unknown: {error}")),
+        }
+        let later = cluster.findings(&topics).await?;
+        doubts.extend(later.doubts);
+        manifest.lacks.extend(doubts);
+        if let Some(at) = later.misread.difference(&misread).next() {
             return Err(
                 format!("a broker has found a batch of another partition in {at} meanwhile; run the command again").into()
             );

@@ -7,6 +7,9 @@ use core::ops::Range;
 /// The refusal of a place at which replicas have different whole batches.
 #[doc(hidden)]
 pub const NO_MAJORITY: &str = "the replicas have different records there, and no majority of them agrees";
+/// Why the repair of another partition's batch waits.
+pub const NOT_RECORDED: &str =
+    "the setting backup.read.again.TOPIC-PARTITION needs an active controller, and room among the settings of all brokers";
 
 /// A damaged place of a replica.
 #[derive(Debug, Clone, PartialEq, Eq)]

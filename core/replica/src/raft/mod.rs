@@ -54,9 +54,9 @@ mod term_repair;
 mod tests;
 mod throttle;
 pub use cleaner::CleanerLimits;
-#[doc(hidden)]
-pub use damage::NO_MAJORITY;
 pub use damage::{Damage, HealingNews, HealingTotals, ScrubPass, ScrubRules};
+#[doc(hidden)]
+pub use damage::{NO_MAJORITY, NOT_RECORDED};
 pub use frame_scope::is_only_metadata;
 pub use group::{Goal, LogEvent, LogView, NextChange, Proposal, ProposeError, Proposed, RaftGroup, Role};
 pub use message_kind::MessageKind;

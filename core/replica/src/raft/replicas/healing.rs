@@ -48,8 +48,6 @@ use bytes::Bytes;
 
 /// Milliseconds between two looks at the timers of all repairs.
 const LOOK_MS: u64 = 50;
-const NOT_RECORDED: &str =
-    "the setting backup.read.again.TOPIC-PARTITION needs an active controller, and room among the settings of all brokers";
 
 /// Why a disk operation runs.
 #[derive(Debug)]
@@ -139,6 +137,12 @@ impl Replicas {
         &mut self.healing.misled
     }
 
+    /// The logs whose replicas differ without a majority.
+    #[doc(hidden)]
+    pub fn tied_logs(&self) -> impl Iterator<Item = LogId> {
+        self.healing.comparing.tied_logs()
+    }
+
     /// Counters of repairs, and the state of the scrubber.
     pub fn healing_totals(&self) -> HealingTotals {
         HealingTotals { replicas_damaged: self.damaged_logs().count(), ..self.healing.totals }
@@ -163,7 +167,7 @@ impl Replicas {
     fn describe(&self, log_id: LogId, hole: &Hole) -> Damage {
         let (label, positions, offsets) = (self.label(log_id), hole.positions.clone(), hole.first.offset..hole.end.offset);
         let refusal = self.healing.repairs.get(&log_id).and_then(|repair| repair.refusal);
-        let refusal = refusal.or((self.healing.misled.contains(&log_id) && !hole.is_lost).then_some(NOT_RECORDED));
+        let refusal = refusal.or((self.healing.misled.contains(&log_id) && !hole.is_lost).then_some(crate::raft::NOT_RECORDED));
         Damage {
             log_id,
             label,
