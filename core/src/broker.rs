@@ -139,13 +139,11 @@ pub struct Broker {
     settings: BrokerSettings,
     /// Replicas and what this broker knows of the cluster.
     pub(crate) local: Local,
+    pub(crate) control: Control,
     /// Requests that came before this broker registered with the controller.
     pub(crate) before_registration: Tracked<BeforeRegistration>,
-    /// Metadata requests that wait for the first leaders of new partitions.
-    pub(crate) first_leaders: Tracked<FirstLeaders>,
     /// Requests that wait.
     pub(crate) parking: Tracked<Parking<Work>>,
-    pub(crate) sessions: Tracked<FetchSessions>,
     /// Who waits for each read and search that is under way, by token.
     reads: SortedMap<u64, Asker>,
     read_next: u64,
@@ -153,8 +151,6 @@ pub struct Broker {
     woken: SortedSet<u64>,
     /// DeleteRecords requests that wait for a log start to move.
     deleting: SortedSet<u64>,
-    /// Topics that set `compression.type`, as the connections know them.
-    intakes: IntakeNews,
     compactions: compaction::Compactions,
     tiering: tiering::Tiering,
     producer_expiry: crate::partition::ExpirySchedule,
@@ -167,54 +163,64 @@ pub struct Broker {
     repeat_at: Instant,
     leader_rebalance_at: Instant,
     backups_warned_until: Instant,
-    strain_told_until: Instant,
     /// When to run the next upkeep.
     upkeep_at: Instant,
     full_leaders: full_leaders::FullLeaders,
-    /// When to look whether internal topics need further replicas.
-    growth_at: Instant,
     /// The last command of the controller when the upkeep last looked at the voters of all replicas.
     voters_checked: Option<Index>,
     /// Logs whose new replica waits until the folder of the old one is deleted.
     postponed: SortedSet<LogId>,
-    /// The settings of data folders, as the host knows them.
-    folder_rules: crate::disk::FolderRules,
-    joining: joining::Joining,
     balancing: balancer::Balancing,
     /// For the operator's log, until the shell takes them.
     notices: Notices,
     /// Brokers to which this one has connections.
     peers_up: SortedSet<BrokerId>,
-    /// Controllers that admit any program as a broker, as the host has seen.
-    open_controllers: Vec<BrokerId>,
     stopping: Stopping,
     farewells: farewell::Farewells,
     /// Elections that this broker won, over all logs.
     elections_won: u64,
     /// New leaders of the logs that this broker has a replica of.
     leader_changes: u64,
-    /// How often a broker was registered, fenced or unfenced.
-    broker_changes: u64,
     /// Changes of partitions for the timeline, until the shell takes them.
     replica_news: ReplicaNews,
+    group_lag: group_lag::GroupLag,
+    markers: markers::Markers,
+    sharing: sharing::Sharing,
+    /// Requests that wait until a transaction is confirmed.
+    pub(crate) verification: Tracked<Verification>,
+    /// Batches seen by the canary mutant.
+    canary: u64,
+}
+
+/// The state that a broker has only once, however its partitions are divided.
+#[derive(Debug)]
+pub(crate) struct Control {
+    /// Metadata requests that wait for the first leaders of new partitions.
+    pub(crate) first_leaders: Tracked<FirstLeaders>,
+    pub(crate) sessions: Tracked<FetchSessions>,
+    /// Topics that set `compression.type`, as the connections know them.
+    intakes: IntakeNews,
+    strain_told_until: Instant,
+    /// When to look whether internal topics need further replicas.
+    growth_at: Instant,
+    /// The settings of data folders, as the host knows them.
+    folder_rules: crate::disk::FolderRules,
+    joining: joining::Joining,
+    /// Controllers that admit any program as a broker, as the host has seen.
+    open_controllers: Vec<BrokerId>,
+    /// How often a broker was registered, fenced or unfenced.
+    broker_changes: u64,
     changes: changes::Changes,
     /// A topic for the operator's log, until the shell takes it.
     refused_topic: Option<RefusedTopic>,
     /// Changes of groups and transactions for the operator's log, until the shell takes them.
     coordinator_news: CoordinatorNews,
     coordinators: Tracked<coordinators::Coordinators>,
-    group_lag: group_lag::GroupLag,
-    markers: markers::Markers,
-    sharing: sharing::Sharing,
-    /// Requests that wait until a transaction is confirmed.
-    pub(crate) verification: Tracked<Verification>,
     verification_questions: VerificationQuestions,
     security_told: security::SecurityTold,
     /// The shell empties it after each step.
     store_checks: std::collections::VecDeque<StoreCheck>,
     throttling: quotas::Throttling,
-    /// Batches seen by the canary mutant.
-    canary: u64,
 }
 
 impl Broker {
@@ -256,7 +262,7 @@ impl Broker {
         go_through(|| self.pass(now, out));
         self.tell_store(now, out);
         self.tell_security(now, out);
-        self.intakes.tell(out);
+        self.control.intakes.tell(out);
         self.tell_peers(out);
         self.finish_stop(now, out);
     }
@@ -276,7 +282,7 @@ impl Broker {
         due(self.local.replicas.next_deadline(), "a raft tick");
         due(self.local.controller.next_deadline(), "the controller");
         due(self.parking.next_deadline(), "the patience of a parked request");
-        due(self.coordinators.next_deadline(), "a timer of a coordinator");
+        due(self.control.coordinators.next_deadline(), "a timer of a coordinator");
         due(self.group_lag_due(), "the lag of consumer groups");
         due(self.markers.next_deadline(), "markers that end transactions");
         due(self.sharing.next_deadline(), "a lock or a request of a share group");
@@ -349,7 +355,7 @@ impl Broker {
 
     /// Grows whenever a coordinator may have changed.
     pub(crate) fn coordinators_revision(&self) -> u64 {
-        self.coordinators.revision()
+        self.control.coordinators.revision()
     }
 
     /// The producers of a log as its committed entries define them, for checkers.
@@ -361,7 +367,7 @@ impl Broker {
     /// The groups that this broker coordinates by the records of a log, for checkers. `None` while it loads them.
     #[must_use]
     pub fn groups(&self, log_id: LogId) -> Option<&Groups> {
-        self.coordinators.groups.runtime.state(log_id)
+        self.control.coordinators.groups.runtime.state(log_id)
     }
 
     /// The leader of a log as this broker knows it, for checkers.

@@ -89,7 +89,7 @@ impl Checked {
                 }
             }
             if is_changed {
-                let is_told = broker.sessions.known_ends(raft.id()).all(|end| end >= raft.high_watermark());
+                let is_told = broker.control.sessions.known_ends(raft.id()).all(|end| end >= raft.high_watermark());
                 assert!(is_told, "log {} has new records, and rests in a fetch session", raft.id());
             }
             if is_changed || has_new_leaders {
@@ -106,9 +106,9 @@ impl Checked {
         self.logs.truncate(count);
         let requests = [
             broker.before_registration.revision(),
-            broker.first_leaders.revision(),
+            broker.control.first_leaders.revision(),
             broker.parking.revision(),
-            broker.sessions.revision(),
+            broker.control.sessions.revision(),
             broker.verification.revision(),
             broker.coordinators_revision(),
         ];
@@ -147,9 +147,9 @@ fn is_news<T: Copy + PartialEq>(known: &mut Option<T>, revision: T) -> bool {
 
 fn check_requests(broker: &Broker) {
     broker.before_registration.check_invariants();
-    broker.first_leaders.check_invariants(&broker.parking);
+    broker.control.first_leaders.check_invariants(&broker.parking);
     broker.parking.check_invariants();
-    broker.sessions.check_invariants();
+    broker.control.sessions.check_invariants();
     broker.verification.check_invariants();
     check_bounds(broker);
     broker.check_coordinators();
@@ -176,7 +176,7 @@ fn check_waiting(broker: &Broker) {
 fn check_bounds(broker: &Broker) {
     let most = broker.parking.most_of_a_connection();
     assert!(most <= REQUESTS_IN_FLIGHT_MAX, "I16: {most} requests of one connection are parked");
-    let partitions = broker.sessions.partitions();
+    let partitions = broker.control.sessions.partitions();
     assert!(partitions <= FETCH_SESSION_PARTITIONS_MAX, "I16: {partitions} partitions are in fetch sessions");
 }
 

@@ -35,7 +35,7 @@ impl Broker {
         if changes.is_empty() {
             self.submit_job(now, reply, address, job, (asked, notes), out);
         } else {
-            self.store_checks.push_back(StoreCheck { changes, reply, address, job, notes });
+            self.control.store_checks.push_back(StoreCheck { changes, reply, address, job, notes });
         }
     }
 
@@ -65,7 +65,7 @@ impl Broker {
             return job.respond(&View { notes: Some(&notes), ..self.local.view_for(now, reply) }, refusal, reply, out);
         }
         let number = self.parking.park(Parked { reply, deadline: None, work: Work::Admin(Box::new((job, notes))) });
-        self.changes.open(number, Open::of_controller(&self.local.view_of(now, reply), address, &asked));
+        self.control.changes.open(number, Open::of_controller(&self.local.view_of(now, reply), address, &asked));
         self.local.controller.submit(now, asked, Some(Asker::Request { number, part: 0 }));
     }
 

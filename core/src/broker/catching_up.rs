@@ -16,7 +16,7 @@ impl Broker {
         if !self.cluster().has_forgotten_deletions() {
             return;
         }
-        for (log_id, live) in self.coordinators.groups.runtime.lives_mut() {
+        for (log_id, live) in self.control.coordinators.groups.runtime.lives_mut() {
             if live.unknown_topics.begin_question(self.local.controller.state(), now.monotonic) {
                 self.local.controller.submit(now, QUESTION, Some(Asker::Coordinator { log_id, number: now.monotonic.0 }));
             }
@@ -30,7 +30,7 @@ impl Broker {
         let is_applied = now.monotonic < asked_at.plus_ms(QUESTION.timeout_ms());
         let quorum = if let ControllerResponse::Quorum(quorum) = response { is_applied.then_some(quorum) } else { None };
         let voters: Vec<_> = self.members(LogId::CONTROLLER).into_iter().flat_map(Members::settled_voters).collect();
-        if let Some((_, live)) = self.coordinators.groups.runtime.lives_mut().find(|(other, _)| *other == log_id) {
+        if let Some((_, live)) = self.control.coordinators.groups.runtime.lives_mut().find(|(other, _)| *other == log_id) {
             live.unknown_topics.answered(asked_at, quorum, &voters);
         }
     }

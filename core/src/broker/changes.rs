@@ -95,7 +95,7 @@ pub(super) struct Open {
 impl Broker {
     /// Takes the changes that clients have made.
     pub fn take_client_changes(&mut self) -> ClientChanges {
-        core::mem::take(&mut self.changes.done)
+        core::mem::take(&mut self.control.changes.done)
     }
 }
 

@@ -22,14 +22,14 @@ pub struct CoordinatorNews {
 impl Broker {
     /// Takes the list of changes of groups and transactions.
     pub fn take_coordinator_news(&mut self) -> CoordinatorNews {
-        core::mem::take(&mut self.coordinator_news)
+        core::mem::take(&mut self.control.coordinator_news)
     }
 
     pub(super) fn note_coordinator_change(&mut self, log_id: LogId, change: CoordinatorChange) {
         if matches!(change, CoordinatorChange::Loaded { groups: 1.., .. }) {
             self.look_for_letters();
         }
-        self.coordinator_news.note(self.label(log_id), change);
+        self.control.coordinator_news.note(self.label(log_id), change);
     }
 }
 

@@ -117,14 +117,14 @@ impl Broker {
         {
             questions.iter_mut().for_each(|(log_id, _)| *log_id = log_id.and(Err(error)));
         }
-        let open = self.changes.is_change(reply.connection, &job).then(|| {
+        let open = self.control.changes.is_change(reply.connection, &job).then(|| {
             let groups = questions.first().and_then(|(log_id, _)| self.groups(log_id.ok()?));
             Changes::of_groups(&self.local.view_of(now, reply), client.address, &job, groups)
         });
         let parts = questions.iter().map(|(log_id, _)| Part::Asked(log_id.unwrap_or_default())).collect();
         let work = Box::new(CoordinatorWork { joiner: Joiner::of(&job, client), job, missing: questions.len(), parts });
         let request = self.parking.park(Parked { reply, deadline: None, work: Work::Coordinators(work) });
-        self.changes.open(request, open);
+        self.control.changes.open(request, open);
         for (part, (log_id, question)) in questions.into_iter().enumerate() {
             let caller = Caller { request, part };
             match (log_id, question) {
@@ -191,7 +191,7 @@ impl Broker {
             if let Some((joiner, answer)) = joiner.zip(answers.first()) {
                 self.note_join(*joiner, answer);
             }
-            self.changes.groups_answered(caller.request, self.local.controller.state(), &answers);
+            self.control.changes.groups_answered(caller.request, self.local.controller.state(), &answers);
             if let CoordinatorJob::DescribeShareGroupOffsets(request) = &*job {
                 let report = OffsetsReport::new(&self.local.view_for(now, reply), request, answers);
                 return self.answer_with_share_lag(now, reply, report, out);
@@ -202,9 +202,9 @@ impl Broker {
 
     /// The client of a request disconnected: no coordinator needs to answer it.
     pub(super) fn forget_questions(&mut self, request: u64, work: &CoordinatorWork) {
-        self.changes.forget_request(request);
+        self.control.changes.forget_request(request);
         for (part, log_id) in work.open() {
-            self.coordinators.forget(log_id, Caller { request, part });
+            self.control.coordinators.forget(log_id, Caller { request, part });
         }
     }
 }

@@ -106,7 +106,7 @@ macro_rules! kinds {
             /// Runs the timers of coordinators that are due.
             pub(super) fn run_coordinator_timers(&mut self, now: Now, out: &mut Outputs) {
                 let clock = self.local.coordinator_clock(now).monotonic;
-                if self.coordinators.next_deadline().is_none_or(|at| at > clock) {
+                if self.control.coordinators.next_deadline().is_none_or(|at| at > clock) {
                     return;
                 }
                 $($(#[$only])* self.run_timers_of::<$kind>(now, out);)*
@@ -114,7 +114,7 @@ macro_rules! kinds {
 
             /// Gives a coordinator the outcome of its write or read.
             fn told_of_any_kind(&mut self, now: Now, log_id: LogId, number: u64, what: Told, out: &mut Outputs) {
-                $($(#[$only])* if self.coordinators.$field.has(log_id, number) {
+                $($(#[$only])* if self.control.coordinators.$field.has(log_id, number) {
                     return self.told_of_kind::<$kind>(now, log_id, number, what, out);
                 })*
                 // The coordinator resigned in the meantime.
@@ -218,14 +218,14 @@ impl Broker {
     /// Asks the coordinator of a log that this broker leads.
     pub(super) fn ask_coordinator<C: Kind>(&mut self, now: Now, log_id: LogId, caller: Caller, ask: C::Ask, out: &mut Outputs) {
         let context = self.local.coordinator_context(now, log_id, caller);
-        let effects = C::of_kind(&mut self.coordinators).runtime.ask(&context, log_id, caller, ask);
+        let effects = C::of_kind(&mut self.control.coordinators).runtime.ask(&context, log_id, caller, ask);
         self.perform::<C>(now, log_id, effects, out);
     }
 
     /// A write, read or question of a coordinator ended. If the write was a marker, another one waits for it, too.
     pub(super) fn coordinator_told(&mut self, now: Now, log_id: LogId, number: u64, what: Told, out: &mut Outputs) {
         let marker = match what {
-            Told::Append(_, end) => self.coordinators.markers.remove(&(log_id, number)).map(|asker| (asker, end)),
+            Told::Append(_, end) => self.control.coordinators.markers.remove(&(log_id, number)).map(|asker| (asker, end)),
             Told::Read(_) | Told::Searched(_) => None,
             Told::Controller(response) => return self.told_about_unknown_topics(now, log_id, number, &response),
         };
@@ -241,9 +241,9 @@ impl Broker {
             return;
         }
         if self.local.replicas.group(log_id).is_some_and(|raft| raft.is_serving()) {
-            self.coordinators.candidates.insert(log_id);
+            self.control.coordinators.candidates.insert(log_id);
         } else {
-            self.coordinators.candidates.remove(&log_id);
+            self.control.coordinators.candidates.remove(&log_id);
             if self.config.mutant.is(Mutant::OldCoordinatorGoesOn) {
                 return;
             }
@@ -253,10 +253,10 @@ impl Broker {
 
     /// Lets coordinators load again whose log is repaired.
     pub(super) fn reload_repaired(&mut self, now: Now, out: &mut Outputs) {
-        for log_id in self.coordinators.damaged.clone() {
+        for log_id in self.control.coordinators.damaged.clone() {
             if self.local.replicas.group(log_id).is_none_or(|raft| !raft.log().is_damaged()) {
-                self.coordinators.damaged.remove(&log_id);
-                if !self.coordinators.logs().contains(&log_id) {
+                self.control.coordinators.damaged.remove(&log_id);
+                if !self.control.coordinators.logs().contains(&log_id) {
                     self.look_at_coordinator(now, log_id, out);
                 }
             }
@@ -264,47 +264,48 @@ impl Broker {
     }
 
     fn resign<C: Kind>(&mut self, now: Now, log_id: LogId, out: &mut Outputs) {
-        let effects = C::of_kind(&mut self.coordinators).runtime.resign(log_id);
+        let effects = C::of_kind(&mut self.control.coordinators).runtime.resign(log_id);
         self.perform::<C>(now, log_id, effects, out);
     }
 
     /// Hosts coordinators whose log this broker leads, once everything in the log is committed and nothing else is on its way
     /// there.
     pub(super) fn host_coordinators(&mut self, now: Now, out: &mut Outputs) {
-        if self.coordinators.candidates.is_empty() {
+        if self.control.coordinators.candidates.is_empty() {
             return;
         }
-        for log_id in self.coordinators.candidates.clone() {
+        for log_id in self.control.coordinators.candidates.clone() {
             let Some(raft) = self.local.replicas.group(log_id).filter(|raft| raft.is_serving()) else { continue };
             let Some(partition) = self.local.partitions.get(log_id) else { continue };
             let topic = self.local.controller.state().topic_by_id(partition.topic);
             let Some(host) = topic.and_then(|topic| Broker::host_of(&topic.name)) else {
-                self.coordinators.candidates.remove(&log_id);
+                self.control.coordinators.candidates.remove(&log_id);
                 continue;
             };
             let is_committed = raft.high_watermark() == raft.log().log_end();
             if self.local.replicas.next_place(log_id).is_ok() && is_committed && !partition.has_askers() {
-                self.coordinators.candidates.remove(&log_id);
+                self.control.coordinators.candidates.remove(&log_id);
                 host(self, now, log_id, out);
             }
         }
     }
 
     fn host<C: Kind>(&mut self, now: Now, log_id: LogId, out: &mut Outputs) {
-        if self.config.mutant.is(Mutant::OldCoordinatorGoesOn) && C::of_kind(&mut self.coordinators).runtime.hosts(log_id) {
+        if self.config.mutant.is(Mutant::OldCoordinatorGoesOn) && C::of_kind(&mut self.control.coordinators).runtime.hosts(log_id)
+        {
             return;
         }
         let Some(raft) = self.local.replicas.group(log_id) else { return };
         let (start, end) = (raft.log().log_start(), raft.log().log_end());
         let context = self.local.coordinator_context(now, log_id, Caller::BROKER);
-        let effects = C::of_kind(&mut self.coordinators).runtime.lead(&context, log_id, start, end);
+        let effects = C::of_kind(&mut self.control.coordinators).runtime.lead(&context, log_id, start, end);
         self.perform::<C>(now, log_id, effects, out);
     }
 
     fn run_timers_of<C: Kind>(&mut self, now: Now, out: &mut Outputs) {
-        for log_id in C::of_kind(&mut self.coordinators).runtime.due(self.local.coordinator_clock(now).monotonic) {
+        for log_id in C::of_kind(&mut self.control.coordinators).runtime.due(self.local.coordinator_clock(now).monotonic) {
             let context = self.local.coordinator_context(now, log_id, Caller::BROKER);
-            let effects = C::of_kind(&mut self.coordinators).runtime.expire(&context, log_id);
+            let effects = C::of_kind(&mut self.control.coordinators).runtime.expire(&context, log_id);
             self.perform::<C>(now, log_id, effects, out);
         }
     }
@@ -312,7 +313,7 @@ impl Broker {
     fn told_of_kind<C: Kind>(&mut self, now: Now, log_id: LogId, number: u64, what: Told, out: &mut Outputs) {
         match what {
             Told::Append(_, end) => {
-                let effects = C::of_kind(&mut self.coordinators).runtime.appended(log_id, number, end);
+                let effects = C::of_kind(&mut self.control.coordinators).runtime.appended(log_id, number, end);
                 if matches!(end, AppendEnd::Lost(_) | AppendEnd::Refused(_)) {
                     self.withdraw::<C>(log_id);
                 }
@@ -331,8 +332,8 @@ impl Broker {
         if let Some(partition) = self.local.partitions.get_mut(log_id) {
             partition.withdraw(|asker| matches!(asker, Asker::Coordinator { .. }));
         }
-        if !C::of_kind(&mut self.coordinators).runtime.hosts(log_id) {
-            self.coordinators.candidates.insert(log_id);
+        if !C::of_kind(&mut self.control.coordinators).runtime.hosts(log_id) {
+            self.control.coordinators.candidates.insert(log_id);
         }
     }
 
@@ -341,19 +342,19 @@ impl Broker {
     /// # Panics
     /// When that is not so.
     pub(crate) fn check_coordinators(&self) {
-        for log_id in self.coordinators.logs() {
+        for log_id in self.control.coordinators.logs() {
             assert!(self.local.replicas.group(log_id).is_some(), "a coordinator is left of log {log_id}");
         }
         for (request, parked) in self.parking.iter() {
             if let Work::Coordinators(work) = &parked.work {
                 for (part, log_id) in work.open() {
-                    let is_open = self.coordinators.is_open(log_id, Caller { request, part });
+                    let is_open = self.control.coordinators.is_open(log_id, Caller { request, part });
                     assert!(is_open, "question {part} of request {request} waits for no coordinator");
                 }
             }
             #[cfg(any(test, feature = "mutants"))]
             if let Work::Tally(log_id) = parked.work {
-                let is_open = self.coordinators.tally.runtime.is_open(log_id, Caller { request, part: 0 });
+                let is_open = self.control.coordinators.tally.runtime.is_open(log_id, Caller { request, part: 0 });
                 assert!(is_open, "request {request} waits for no coordinator");
             }
         }
@@ -398,7 +399,7 @@ impl Broker {
         let Some(raft) = self.local.replicas.group(log_id) else { return };
         match raft.log().plan_read(from, end, COORDINATOR_LOAD_BYTES) {
             ReadPlan::Disk { file, position, length, stretch } => {
-                C::of_kind(&mut self.coordinators).reads.insert((log_id, number), Load { from, end, stretch });
+                C::of_kind(&mut self.control.coordinators).reads.insert((log_id, number), Load { from, end, stretch });
                 self.read(Asker::Coordinator { log_id, number }, file, position, length, out);
             }
             ReadPlan::Ready(run) => self.loaded::<C>(now, log_id, number, &run.slices, out),
@@ -406,14 +407,14 @@ impl Broker {
             ReadPlan::Empty if from >= raft.log().log_start() => self.loaded::<C>(now, log_id, number, &[], out),
             // The log deleted its oldest records in the meantime: the coordinator loads from the new start.
             ReadPlan::Empty => {
-                self.coordinators.candidates.insert(log_id);
+                self.control.coordinators.candidates.insert(log_id);
                 self.resign::<C>(now, log_id, out);
             }
         }
     }
 
     fn finish_load<C: Kind>(&mut self, now: Now, log_id: LogId, number: u64, data: &ReadBytes, out: &mut Outputs) {
-        let Some(Load { from, end, stretch }) = C::of_kind(&mut self.coordinators).reads.remove(&(log_id, number)) else {
+        let Some(Load { from, end, stretch }) = C::of_kind(&mut self.control.coordinators).reads.remove(&(log_id, number)) else {
             return;
         };
         let Some(raft) = self.local.replicas.group(log_id) else { return };
@@ -421,7 +422,7 @@ impl Broker {
             Ok(run) => self.loaded::<C>(now, log_id, number, &run.slices, out),
             Err(damage) => {
                 self.read_is_damaged((log_id, from), data.data().len(), damage, out);
-                self.coordinators.damaged.insert(log_id);
+                self.control.coordinators.damaged.insert(log_id);
                 self.resign::<C>(now, log_id, out);
             }
         }
@@ -429,7 +430,7 @@ impl Broker {
 
     fn loaded<C: Kind>(&mut self, now: Now, log_id: LogId, number: u64, slices: &[Bytes], out: &mut Outputs) {
         let context = self.local.coordinator_context(now, log_id, Caller::BROKER);
-        match C::of_kind(&mut self.coordinators).runtime.loaded(&context, log_id, number, slices) {
+        match C::of_kind(&mut self.control.coordinators).runtime.loaded(&context, log_id, number, slices) {
             Ok(effects) => self.perform::<C>(now, log_id, effects, out),
             Err(damage) => out.push(Output::Halt(Fatal::Corrupt(damage))),
         }

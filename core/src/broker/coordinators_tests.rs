@@ -77,7 +77,7 @@ fn delete(rig: &mut Rig) {
 fn nothing_stays_of_a_coordinator_whose_topic_is_deleted() {
     let refused = Some((ErrorCode::NotCoordinator.code(), 0));
     let mut rig = rig();
-    let before = format!("{:?}", Rig::new().broker.coordinators).len();
+    let before = format!("{:?}", Rig::new().broker.control.coordinators).len();
     add(&mut rig, b"a");
     let waits = rig.send_tally(Ask::Await(b"a".to_vec(), 2));
     delete(&mut rig);
@@ -89,18 +89,18 @@ fn nothing_stays_of_a_coordinator_whose_topic_is_deleted() {
     assert_eq!(rig.tally_answer(added), refused);
     rig.release_fsyncs();
     rig.advance(100);
-    assert_eq!(format!("{:?}", rig.broker.coordinators).len(), before, "{:?}", rig.broker.coordinators);
+    assert_eq!(format!("{:?}", rig.broker.control.coordinators).len(), before, "{:?}", rig.broker.control.coordinators);
 }
 
 #[test]
 fn nothing_stays_of_clients_that_waited_and_went() {
     let mut rig = rig();
-    let before = format!("{:?}", rig.broker.coordinators).len();
+    let before = format!("{:?}", rig.broker.control.coordinators).len();
     for _ in 0..100 {
         rig.send_tally(Ask::Await(b"a".to_vec(), 9));
         rig.close();
     }
-    assert_eq!(format!("{:?}", rig.broker.coordinators).len(), before, "{:?}", rig.broker.coordinators);
+    assert_eq!(format!("{:?}", rig.broker.control.coordinators).len(), before, "{:?}", rig.broker.control.coordinators);
 }
 
 #[test]
@@ -125,13 +125,13 @@ fn a_full_disk_refuses_additions_and_answers_reads() {
 fn what_was_decided_by_a_lost_state_does_not_get_into_the_log() {
     let mut rig = rig();
     assert_eq!(add(&mut rig, b"a"), 1);
-    let log_id = rig.broker.coordinators.tally.runtime.logs().next().expect("it is hosted");
+    let log_id = rig.broker.control.coordinators.tally.runtime.logs().next().expect("it is hosted");
     let mut out = Outputs::default();
     rig.broker.ask_tally(rig.now, ConnectionId(1), RequestNumber(1_000), Ask::Add(b"a".to_vec()), &mut out);
     // Numbers 1 and 2 are the load and the first addition.
     let lost = Told::Append(log_id, AppendEnd::Lost(ErrorCode::NotLeaderOrFollower));
     rig.broker.coordinator_told(rig.now, log_id, 3, lost, &mut out);
-    assert!(rig.broker.coordinators.tally.runtime.logs().next().is_none(), "it forgets everything");
+    assert!(rig.broker.control.coordinators.tally.runtime.logs().next().is_none(), "it forgets everything");
     rig.advance(100);
     assert_eq!(add(&mut rig, b"a"), 2, "it loaded the log again, which has one addition");
 }

@@ -297,11 +297,11 @@ impl Broker {
                     ))));
                 }
                 self.local.replicas.finalize(level);
-                self.joining.has_news = true;
+                self.control.joining.has_news = true;
             }
-            ClusterChange::ProfilesChanged => self.joining.has_news = true,
+            ClusterChange::ProfilesChanged => self.control.joining.has_news = true,
             ClusterChange::TopicDeleted { topic, logs } => {
-                self.intakes.forget(topic);
+                self.control.intakes.forget(topic);
                 for log_id in logs {
                     self.local.leaders.remove(log_id);
                     if self.members(log_id).is_none() {
@@ -330,9 +330,9 @@ impl Broker {
             },
             ClusterChange::LostEpochMax { epoch } => self.local.replicas.lost_term_known(now, epoch.term()),
             ClusterChange::BrokerChanged { broker } => {
-                self.broker_changes += 1;
+                self.control.broker_changes += 1;
                 // The host reaches a broker without a controller listener at an address of its registration.
-                self.joining.has_news |=
+                self.control.joining.has_news |=
                     self.cluster().profile(broker).is_some_and(|own| own.address.is_empty() && !own.is_controller);
                 if broker == self.config.broker {
                     self.check_roles(out);

@@ -54,7 +54,7 @@ impl Broker {
     pub(super) fn expect_leaders(&mut self, now: Now, logs: Vec<LogId>) {
         if self.before_registration.is_open() {
             let until = now.monotonic.plus_ms(FIRST_LEADER_MS_MAX);
-            self.first_leaders.until.extend(logs.into_iter().map(|log_id| (log_id, until)));
+            self.control.first_leaders.until.extend(logs.into_iter().map(|log_id| (log_id, until)));
         }
     }
 
@@ -64,25 +64,25 @@ impl Broker {
             return self.answer_metadata(now, reply, &request, out);
         };
         let number = self.parking.park(Parked { reply, deadline: Some(deadline), work: Work::Metadata(request) });
-        self.first_leaders.waiting.insert(number);
+        self.control.first_leaders.waiting.insert(number);
     }
 
     fn shown_without_leader_until(&self, request: &MetadataRequest, version: i16) -> Option<Instant> {
-        if self.first_leaders.until.is_empty() {
+        if self.control.first_leaders.until.is_empty() {
             return None;
         }
         let shown = shown_topics(self.local.controller.state(), request, version);
         shown
             .into_iter()
             .flat_map(|topic| &topic.partitions)
-            .filter_map(|p| self.first_leaders.until.get(&p.log_id))
+            .filter_map(|p| self.control.first_leaders.until.get(&p.log_id))
             .max()
             .copied()
     }
 
     /// Answers a request that has waited as long as it may.
     pub(super) fn metadata_over(&mut self, now: Now, number: u64, out: &mut Outputs) {
-        self.first_leaders.waiting.remove(&number);
+        self.control.first_leaders.waiting.remove(&number);
         if let Some(Parked { reply, work: Work::Metadata(request), .. }) = self.parking.take(number) {
             self.answer_metadata(now, reply, &request, out);
         }
@@ -90,18 +90,18 @@ impl Broker {
 
     /// Answers the requests whose partitions have a leader now.
     pub(super) fn answer_with_first_leaders(&mut self, now: Now, out: &mut Outputs) {
-        if self.first_leaders.until.is_empty() {
+        if self.control.first_leaders.until.is_empty() {
             return;
         }
-        let before = self.first_leaders.until.len();
+        let before = self.control.first_leaders.until.len();
         let leaders = &self.local.leaders;
         // A follower learns the leader through raft, just before the leader tells the ISR.
         let is_led = |log_id| leaders.get(log_id).is_some_and(|known| known.leader.is_some() && !known.in_sync.is_empty());
-        self.first_leaders.until.retain(|log_id, until| now.monotonic < *until && !is_led(*log_id));
-        if self.first_leaders.until.len() == before {
+        self.control.first_leaders.until.retain(|log_id, until| now.monotonic < *until && !is_led(*log_id));
+        if self.control.first_leaders.until.len() == before {
             return;
         }
-        for number in std::mem::take(&mut self.first_leaders.waiting) {
+        for number in std::mem::take(&mut self.control.first_leaders.waiting) {
             if let Some(Parked { reply, work: Work::Metadata(request), .. }) = self.parking.take(number) {
                 self.metadata(now, reply, request, out);
             }

@@ -87,7 +87,7 @@ impl Broker {
     /// Tells the host if the settings of folders have changed.
     pub(super) fn tell_folder_rules(&mut self, out: &mut Outputs) {
         let rules = self.cluster().folder_rules_with(self.config.broker, &self.settings.given);
-        if rules != self.folder_rules {
+        if rules != self.control.folder_rules {
             let paths = self.settings.text("log.dirs").unwrap_or_default();
             // The controller sees a `*` by itself, unless it is in this broker's file.
             let is_all_by_file = rules.is_cordoned("*") && self.settings.given.contains_key(cordon::SETTING);
@@ -95,7 +95,7 @@ impl Broker {
             for unknown in rules.cordoned.iter().filter(|path| *path != "*" && !paths.split(',').any(|own| own == *path)) {
                 self.notices.warn(format!("cordoned.log.dirs has no effect for {unknown}, because log.dirs is {paths}"));
             }
-            self.folder_rules.clone_from(&rules);
+            self.control.folder_rules.clone_from(&rules);
             out.push(Output::Folders(FolderOrder::Rules(rules)));
         }
     }

@@ -159,12 +159,12 @@ impl Broker {
         if self.is_measuring_group_lag() {
             return Some(self.group_lag.answers_until);
         }
-        self.coordinators.groups.runtime.logs().next().map(|_| self.group_lag.ask_at)
+        self.control.coordinators.groups.runtime.logs().next().map(|_| self.group_lag.ask_at)
     }
 
     /// Asks the leaders of all partitions with committed offsets, if it is time.
     pub(super) fn ask_for_group_lag(&mut self, now: Now, out: &mut Outputs) {
-        if self.group_lag.ask_at > now.monotonic || self.coordinators.groups.runtime.logs().next().is_none() {
+        if self.group_lag.ask_at > now.monotonic || self.control.coordinators.groups.runtime.logs().next().is_none() {
             self.group_lag.is_scrape_waiting &= self.group_lag.answers_until > now.monotonic;
             return;
         }
@@ -380,7 +380,7 @@ impl Broker {
     }
 
     pub(super) fn group_states(&self) -> impl Iterator<Item = &Groups> {
-        let runtime = &self.coordinators.groups.runtime;
+        let runtime = &self.control.coordinators.groups.runtime;
         runtime.logs().filter_map(|log_id| runtime.state(log_id))
     }
 }

@@ -25,10 +25,10 @@ const IN_SYNC_MIN: &str = "min.insync.replicas";
 impl Broker {
     /// Asks for the replicas that internal topics lack, if it is time.
     pub(super) fn grow_internal_topics(&mut self, now: Now) {
-        if now.monotonic < self.growth_at {
+        if now.monotonic < self.control.growth_at {
             return;
         }
-        self.growth_at = now.monotonic.plus_ms(LOOK_MS.into());
+        self.control.growth_at = now.monotonic.plus_ms(LOOK_MS.into());
         let (cluster, partitions) = (self.local.controller.state(), &mut self.local.partitions);
         let brokers = cluster.brokers().filter(|known| cluster.is_broker(known.registration.id)).count();
         let mut requests = Vec::new();

@@ -163,7 +163,7 @@ impl Broker {
         match order.rows(&self.local.view_of(now, reply)) {
             Ok(rows) => {
                 if let BackupOrder::PauseCommits(ms) = order {
-                    self.coordinators.commits_paused_until = now.monotonic.plus_ms(ms);
+                    self.control.coordinators.commits_paused_until = now.monotonic.plus_ms(ms);
                 }
                 result.configs = rows;
             }

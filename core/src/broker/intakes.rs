@@ -51,7 +51,7 @@ impl Broker {
     pub(super) fn note_intake(&mut self, topic: TopicId, rules: &TopicRules) {
         // A deleted topic is forgotten in the same round.
         if let Some(topic) = self.local.controller.state().topic_by_id(topic) {
-            self.intakes.note(topic.id, &topic.name, rules);
+            self.control.intakes.note(topic.id, &topic.name, rules);
         }
     }
 }

@@ -48,10 +48,10 @@ impl Broker {
     pub(super) fn look_for_controller(&mut self, now: Now) {
         // A new folder that crashed before its id was durable would look like a lost one.
         let can_ask = !self.peers_up.is_empty() && self.local.replicas.is_folder_durable();
-        if self.local.controller.leader().is_some() || now.monotonic < self.joining.ask_at || !can_ask {
+        if self.local.controller.leader().is_some() || now.monotonic < self.control.joining.ask_at || !can_ask {
             return;
         }
-        self.joining.ask_at = now.monotonic.plus_ms(ASK_MS);
+        self.control.joining.ask_at = now.monotonic.plus_ms(ASK_MS);
         let question = Bytes::from([&[QUESTION][..], &self.local.replicas.folder().to_le_bytes()].concat());
         for peer in &self.peers_up {
             self.local.replicas.send(*peer, MessageKind::Joining, question.clone());
@@ -70,7 +70,7 @@ impl Broker {
             UNREGISTERED if body.try_get_u64_le() == Ok(self.local.replicas.folder()) => {
                 out.push(Output::Halt(Fatal::Unregistered))
             }
-            NOT_FINALIZED if !core::mem::replace(&mut self.joining.is_warned, true) => {
+            NOT_FINALIZED if !core::mem::replace(&mut self.control.joining.is_warned, true) => {
                 self.notices
                     .warn("this broker can join when the cluster's upgrade is complete: run `ottla cluster finalize`".into());
             }
@@ -102,10 +102,10 @@ impl Broker {
 
     fn join(&mut self, now: Now, mut answer: Bytes, out: &mut Outputs) -> Option<()> {
         let (controller, members) = (BrokerId(answer.try_get_i32_le().ok()?), Members::decode(&mut answer)?);
-        while !answer.is_empty() && self.joining.heard.len() < BROKERS_MAX {
+        while !answer.is_empty() && self.control.joining.heard.len() < BROKERS_MAX {
             let (broker, length) = (BrokerId(answer.try_get_i32_le().ok()?), usize::from(answer.try_get_u16_le().ok()?));
-            self.joining.heard.insert(broker, core::str::from_utf8(answer.get(..length)?).ok()?.to_owned());
-            self.joining.has_news = true;
+            self.control.joining.heard.insert(broker, core::str::from_utf8(answer.get(..length)?).ok()?.to_owned());
+            self.control.joining.has_news = true;
             answer.advance(length);
         }
         let Some(own) = members.get(self.config.broker) else {
@@ -126,12 +126,12 @@ impl Broker {
 
     /// Tells the host to which brokers it keeps connections, if that may have changed.
     pub(super) fn tell_peers(&mut self, out: &mut Outputs) {
-        if !core::mem::take(&mut self.joining.has_news) {
+        if !core::mem::take(&mut self.control.joining.has_news) {
             return;
         }
         let mut known: SortedMap<BrokerId, String> =
             self.cluster().profiles().map(|(id, own)| (id, own.address.clone())).collect();
-        known.extend(core::mem::take(&mut self.joining.heard));
+        known.extend(core::mem::take(&mut self.control.joining.heard));
         let gone = self.cluster().gone_brokers().filter(|broker| !known.contains_key(broker)).collect();
         let addresses = known.into_iter().filter(|(id, address)| *id != self.config.broker && !address.is_empty()).collect();
         out.push(Output::Peers(Box::new(PeerNews { level: self.local.replicas.level(), addresses, gone })));

@@ -167,8 +167,8 @@ impl Broker {
             shares: self.share_metrics(now),
             requests_held: self.before_registration.len(),
             requests_parked: self.parking.len(),
-            sessions: self.sessions.len(),
-            session_partitions: self.sessions.partitions(),
+            sessions: self.control.sessions.len(),
+            session_partitions: self.control.sessions.partitions(),
             peer_messages_dropped: dropped.frames + dropped.unknown_log + dropped.refused,
             ..BrokerMetrics::default()
         };
@@ -176,7 +176,7 @@ impl Broker {
             self.look_at(now, topic, listed_max, &mut metrics);
         }
         (metrics.groups, metrics.groups_left_out) = self.group_metrics(now, listed_max);
-        let runtime = &self.coordinators.groups.runtime;
+        let runtime = &self.control.coordinators.groups.runtime;
         for kind in runtime.logs().filter_map(|log_id| runtime.state(log_id)).flat_map(|groups| groups.types_and_states()) {
             *metrics.group_counts.entry(kind).or_default() += 1;
         }

@@ -30,7 +30,7 @@ impl Broker {
     /// Sets the controllers that admit any program as a broker, although this broker checks its clients.
     #[doc(hidden)]
     pub fn set_open_controllers(&mut self, controllers: Vec<BrokerId>) {
-        self.open_controllers = controllers;
+        self.control.open_controllers = controllers;
     }
 
     pub(super) fn answer_open_controllers(&self, now: Now, reply: ReplyTo) -> DescribeConfigsResponse {
@@ -38,7 +38,7 @@ impl Broker {
         let row =
             |id: &BrokerId| Configs { name: OPEN_CONTROLLERS.into(), value: Some(id.to_string().into()), ..Configs::default() };
         match self.local.view_of(now, reply).allow(Operation::Describe, ResourceType::Cluster, CLUSTER_NAME) {
-            Ok(()) => result.configs = self.open_controllers.iter().map(row).collect(),
+            Ok(()) => result.configs = self.control.open_controllers.iter().map(row).collect(),
             Err(code) => result.error_code = code.code(),
         }
         DescribeConfigsResponse { results: vec![result], ..DescribeConfigsResponse::default() }

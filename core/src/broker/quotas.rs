@@ -74,12 +74,12 @@ impl Throttling {
 impl Broker {
     /// Counts a request. Returns the throttle time for its response, and pauses its connection for that long.
     pub(super) fn throttle(&mut self, now: Now, connection: ConnectionId, request: &ClientRequest, out: &mut Outputs) -> i32 {
-        self.throttling.follow(self.local.controller.state());
-        if self.throttling.known.1.0.is_empty() || request.header.api_key == ApiKey::ApiVersions {
+        self.control.throttling.follow(self.local.controller.state());
+        if self.control.throttling.known.1.0.is_empty() || request.header.api_key == ApiKey::ApiVersions {
             return 0;
         }
         self.look_up_quotas(connection, request);
-        let throttling = &mut self.throttling;
+        let throttling = &mut self.control.throttling;
         let bytes_ms = if request.header.api_key == ApiKey::Produce {
             throttling.charge(now, connection, QuotaKind::Produce, request.bytes as u64)
         } else if matches!(request.header.api_key, ApiKey::Fetch | ApiKey::ShareFetch) {
@@ -98,13 +98,14 @@ impl Broker {
     /// The most bytes of records for one Fetch response: those of the whole window. `None` while the consumer is over its quota.
     #[expect(clippy::cast_possible_truncation, reason = "the cast saturates")]
     pub(super) fn fetch_allowance(&self, now: Now, connection: ConnectionId) -> Option<i32> {
-        let Some(share) = self.throttling.share(connection, QuotaKind::Fetch) else { return Some(i32::MAX) };
-        (self.throttling.meters.wait_ms(now.monotonic, share) == 0).then_some((share.rate * share.window_us as f64 / 1e6) as i32)
+        let Some(share) = self.control.throttling.share(connection, QuotaKind::Fetch) else { return Some(i32::MAX) };
+        (self.control.throttling.meters.wait_ms(now.monotonic, share) == 0)
+            .then_some((share.rate * share.window_us as f64 / 1e6) as i32)
     }
 
     /// Counts the records of a Fetch response.
     pub(super) fn charge_fetched(&mut self, now: Now, connection: ConnectionId, bytes: u64) {
-        self.throttling.charge(now, connection, QuotaKind::Fetch, bytes);
+        self.control.throttling.charge(now, connection, QuotaKind::Fetch, bytes);
     }
 
     /// Counts the partitions that a request creates or deletes, and sets the throttle time. Returns whether the request may go on.
@@ -121,13 +122,13 @@ impl Broker {
         }
         let with_error = [(ApiKey::CreateTopics, 6), (ApiKey::CreatePartitions, 3), (ApiKey::DeleteTopics, 5)];
         let knows_error = with_error.iter().any(|(api, first)| *api == reply.api && reply.version >= *first);
-        let is_refused = knows_error && self.throttling.charge(now, reply.connection, QuotaKind::Mutations, 0) > 0;
+        let is_refused = knows_error && self.control.throttling.charge(now, reply.connection, QuotaKind::Mutations, 0) > 0;
         let is_trial = matches!(
             asked,
             ControllerRequest::CreateTopics { validate_only: true, .. }
                 | ControllerRequest::CreatePartitions { validate_only: true, .. }
         );
-        let wait_ms = self.throttling.charge(
+        let wait_ms = self.control.throttling.charge(
             now,
             reply.connection,
             QuotaKind::Mutations,
@@ -146,22 +147,22 @@ impl Broker {
 
     /// The same, for so many partitions.
     pub(super) fn charge_new_partitions(&mut self, now: Now, connection: ConnectionId, partitions: u64) -> bool {
-        let is_within = self.throttling.charge(now, connection, QuotaKind::Mutations, 0) == 0;
+        let is_within = self.control.throttling.charge(now, connection, QuotaKind::Mutations, 0) == 0;
         let partitions = partitions.min(PARTITIONS_PER_REQUEST_MAX as u64);
-        self.throttling.charge(now, connection, QuotaKind::Mutations, if is_within { partitions } else { 0 });
+        self.control.throttling.charge(now, connection, QuotaKind::Mutations, if is_within { partitions } else { 0 });
         is_within
     }
 
     /// Whether the host must call [`Broker::round_took`] after this round.
     #[must_use]
     pub fn needs_round_time(&self) -> bool {
-        !self.throttling.timed.is_empty()
+        !self.control.throttling.timed.is_empty()
     }
 
     /// The last round took so many microseconds for each of its inputs. The core has no clock to measure that.
     pub fn round_took(&mut self, now: Now, us_per_input: u64) {
-        for share in self.throttling.timed.drain(..) {
-            self.throttling.meters.charge(now.monotonic, share, us_per_input);
+        for share in self.control.throttling.timed.drain(..) {
+            self.control.throttling.meters.charge(now.monotonic, share, us_per_input);
         }
     }
 
@@ -171,7 +172,7 @@ impl Broker {
         let hash = |seed: u64, user: &str, id: &[u8]| {
             XxHash3_64::oneshot_with_seed(XxHash3_64::oneshot_with_seed(seed, user.as_bytes()), id)
         };
-        let (seed, throttling) = (self.config.seed, &mut self.throttling);
+        let (seed, throttling) = (self.config.seed, &mut self.control.throttling);
         let client = hash(seed, principal, client_id);
         if throttling.clients.get(&connection).is_some_and(|(known, _)| *known == client) {
             return;

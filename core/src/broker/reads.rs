@@ -23,8 +23,8 @@ impl Broker {
         let metadata = self.local.replicas.group(LogId::CONTROLLER).map(|raft| raft.log().settled());
         let present =
             Circumstances { metadata, connection: reply.connection, version: reply.version, isolation: request.isolation_level };
-        self.sessions.review(now.monotonic, request.session_id, request.session_epoch, present);
-        let (mut request, session) = match self.sessions.begin(now.monotonic, reply.version, request) {
+        self.control.sessions.review(now.monotonic, request.session_id, request.session_epoch, present);
+        let (mut request, session) = match self.control.sessions.begin(now.monotonic, reply.version, request) {
             Ok(whole) => whole,
             Err(error) => return reply.answer(&FetchResponse { error_code: error.code(), ..Default::default() }, out),
         };
@@ -37,7 +37,7 @@ impl Broker {
         let view = self.local.view_of(now, reply);
         let mut job = FetchJob::new(&view, reply.version, request, session);
         let session_id = job.session.going();
-        job.has_resting = self.sessions.has_resting(session_id);
+        job.has_resting = self.control.sessions.has_resting(session_id);
         let reads = job.evaluate(&view, patience);
         if job.is_ready() {
             return self.answer_fetch(now, reply, job, out);
@@ -48,7 +48,7 @@ impl Broker {
         match reads {
             Some(reads) => self.read_parts(number, reads, out),
             None => {
-                self.sessions.wait(session_id, number);
+                self.control.sessions.wait(session_id, number);
                 self.watch(number);
             }
         }
@@ -81,8 +81,8 @@ impl Broker {
 
     /// Brings a log back into the requests of the fetch sessions in which it rests.
     pub(super) fn stir_sessions(&mut self, log_id: LogId) {
-        if self.sessions.rests(log_id) && !self.config.mutant.is(Mutant::SessionMissesCommit) {
-            self.sessions.stir(log_id, |number| _ = self.woken.insert(number));
+        if self.control.sessions.rests(log_id) && !self.config.mutant.is(Mutant::SessionMissesCommit) {
+            self.control.sessions.stir(log_id, |number| _ = self.woken.insert(number));
         }
     }
 
@@ -104,7 +104,7 @@ impl Broker {
         if job.is_due() {
             return;
         }
-        let stirred = self.sessions.take_stirred(&job.session, number);
+        let stirred = self.control.sessions.take_stirred(&job.session, number);
         let has_grown = !stirred.is_empty();
         if has_grown {
             let known = job.logs().count() + stirred.iter().map(|topic| topic.partitions.len()).sum::<usize>();
@@ -147,8 +147,8 @@ impl Broker {
         }
         let idle = job.idle(&self.local.view(now));
         let (whole, session) = job.respond(&self.local.view_by(now, reply.listener));
-        let response = self.sessions.end(now.monotonic, session, whole);
-        self.sessions.rest(response.session_id, idle);
+        let response = self.control.sessions.end(now.monotonic, session, whole);
+        self.control.sessions.rest(response.session_id, idle);
         reply.answer(&response, out);
     }
 

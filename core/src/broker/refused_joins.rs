@@ -63,7 +63,9 @@ impl Broker {
             Ok(_) => return,
         };
         if let Some(error) = ErrorCode::from_code(code).filter(|error| !ROUTINE.contains(error)) {
-            self.coordinator_news.note(group::TOPIC.to_owned(), CoordinatorChange::JoinRefused { group, member, error, message });
+            self.control
+                .coordinator_news
+                .note(group::TOPIC.to_owned(), CoordinatorChange::JoinRefused { group, member, error, message });
         }
     }
 }

@@ -101,7 +101,7 @@ impl Broker {
             }
             Ask::WriteTxnMarkers(request) => self.write_markers(now, reply, &request, out),
             Ask::Coordinators(job)
-                if now.monotonic < self.coordinators.commits_paused_until
+                if now.monotonic < self.control.coordinators.commits_paused_until
                     && matches!(&*job, CoordinatorJob::EndTxn(end) if end.committed) =>
             {
                 reply.answer(&crate::api::end_txn::paused(), out);
@@ -213,7 +213,7 @@ impl Broker {
     /// Gives a parked request the outcome of something that it waits for. Answers the request when nothing is missing.
     pub(super) fn request_told(&mut self, now: Now, number: u64, part: usize, what: Told, out: &mut Outputs) {
         if let Told::Controller(response) = &what {
-            self.changes.controller_answered(number, response);
+            self.control.changes.controller_answered(number, response);
         }
         let Some(parked) = self.parking.get_mut(number) else { return };
         match (&mut parked.work, what) {
@@ -304,13 +304,13 @@ impl Broker {
     pub(super) fn closed(&mut self, connection: ConnectionId) {
         self.before_registration.drop_connection(connection);
         self.local.gate.forget(connection);
-        self.throttling.forget(connection);
-        self.changes.forget_connection(connection);
+        self.control.throttling.forget(connection);
+        self.control.changes.forget_connection(connection);
         self.verification.drop_connection(connection);
         self.close_share_sessions(connection);
         for (number, parked) in self.parking.drop_connection(connection) {
             self.deleting.remove(&number);
-            self.first_leaders.drop_request(number);
+            self.control.first_leaders.drop_request(number);
             match parked.work {
                 Work::Fetch(job) => {
                     self.unwatch(number, &job);
@@ -320,7 +320,9 @@ impl Broker {
                 Work::Commits(wait) => wait.unwatch(number, &mut self.local.partitions),
                 Work::Coordinators(work) => self.forget_questions(number, &work),
                 #[cfg(any(test, feature = "mutants"))]
-                Work::Tally(log_id) => self.coordinators.tally.runtime.forget(log_id, Caller { request: number, part: 0 }),
+                Work::Tally(log_id) => {
+                    self.control.coordinators.tally.runtime.forget(log_id, Caller { request: number, part: 0 })
+                }
                 Work::Produce(_)
                 | Work::ListOffsets(_)
                 | Work::DeleteRecords(_)

@@ -55,7 +55,7 @@ impl Broker {
 
     /// Tells the host what has changed in this round.
     pub(super) fn tell_security(&mut self, now: Now, out: &mut Outputs) {
-        let (cluster, told) = (self.local.controller.state(), &mut self.security_told);
+        let (cluster, told) = (self.local.controller.state(), &mut self.control.security_told);
         let first_users = &self.config.security.first_users;
         if !self.before_registration.is_open() {
             return;

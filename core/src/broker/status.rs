@@ -66,7 +66,7 @@ impl Broker {
             controller: local.controller.leader(),
             elections_won: self.elections_won,
             leader_changes: self.leader_changes,
-            broker_changes: self.broker_changes,
+            broker_changes: self.control.broker_changes,
             compactions: self.compactions.totals,
             recalling: local.replicas.recalling(),
         }
@@ -74,7 +74,7 @@ impl Broker {
 
     /// Takes the last topic that the controller refused since this was called before. Clients ask again every second or so.
     pub fn take_refused_topic(&mut self) -> Option<RefusedTopic> {
-        self.refused_topic.take()
+        self.control.refused_topic.take()
     }
 
     pub(super) fn note_refused_topic(&mut self, response: ControllerResponse) {
@@ -83,7 +83,7 @@ impl Broker {
             let refusal = creation.result.err().filter(|refusal| refusal.code == ErrorCode::InvalidReplicationFactor)?;
             Some(RefusedTopic { setting: replicas_setting(&creation.name), topic: creation.name, message: refusal.message })
         });
-        self.refused_topic = refused.or(self.refused_topic.take());
+        self.control.refused_topic = refused.or(self.control.refused_topic.take());
     }
 
     /// A log, for people: `<topic>-<partition>` where that is known.

@@ -52,7 +52,7 @@ impl Broker {
 
     /// Takes the oldest request that waits for the shell.
     pub fn take_store_check(&mut self) -> Option<StoreCheck> {
-        self.store_checks.pop_front()
+        self.control.store_checks.pop_front()
     }
 
     /// Goes on with such a request. The end of a round must follow, as after a step.

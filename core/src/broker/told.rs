@@ -52,7 +52,7 @@ impl Broker {
             Asker::Share { number } => self.share_told(now, number, what, out),
             Asker::TopicsNeeded => match what {
                 Told::Controller(response) => {
-                    self.changes.topics(None, &response);
+                    self.control.changes.topics(None, &response);
                     self.note_refused_topic(response);
                 }
                 Told::Append(..) | Told::Read(_) | Told::Searched(_) => unreachable!("the controller creates topics: {what:?}"),

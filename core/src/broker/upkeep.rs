@@ -42,8 +42,8 @@ impl Broker {
     }
 
     fn tell_of_strain(&mut self, now: Now) {
-        if self.strain_told_until <= now.monotonic && self.local.replicas.stretch(now) > 1 {
-            self.strain_told_until = now.monotonic.plus_ms(STRAIN_WARNING_MS);
+        if self.control.strain_told_until <= now.monotonic && self.local.replicas.stretch(now) > 1 {
+            self.control.strain_told_until = now.monotonic.plus_ms(STRAIN_WARNING_MS);
             self.notices
                 .warn("a broker lacks CPU time, so all send fewer heartbeats, and replace a hanging one later".to_owned());
         }

@@ -90,9 +90,9 @@ impl Broker {
         let Some((log_id, Question::Transaction(question))) = questions.pop().filter(|_| questions.is_empty()) else { return };
         match log_id {
             Ok(log_id) => {
-                self.verification_questions.number += 1;
-                let number = self.verification_questions.number;
-                self.verification_questions.asked.insert(number, asked);
+                self.control.verification_questions.number += 1;
+                let number = self.control.verification_questions.number;
+                self.control.verification_questions.asked.insert(number, asked);
                 let caller = Caller { request: OF_LEADERS | number, part: 0 };
                 self.ask_coordinator::<Transactions>(now, log_id, caller, Ask { question, producer_id: None }, out);
             }
@@ -102,7 +102,7 @@ impl Broker {
 
     /// The coordinator answered a leader's question.
     pub(super) fn answer_verification(&mut self, now: Now, caller: Caller, answer: Result<transaction::Answer, ErrorCode>) {
-        if let Some(asked) = self.verification_questions.asked.remove(&(caller.request & !OF_LEADERS)) {
+        if let Some(asked) = self.control.verification_questions.asked.remove(&(caller.request & !OF_LEADERS)) {
             self.send_answer(now, &asked, answer);
         }
     }
@@ -159,6 +159,6 @@ mod tests {
         for damaged in [&b""[..], &[QUESTION, 1], &[QUESTION; 12], &[ANSWER; 12], &[9; 40]] {
             rig.broker.verification_message(rig.now, BrokerId(2), Bytes::copy_from_slice(damaged), &mut out);
         }
-        assert!(rig.broker.verification_questions.asked.is_empty());
+        assert!(rig.broker.control.verification_questions.asked.is_empty());
     }
 }

@@ -68,8 +68,8 @@ impl Broker {
         let entry = ProducerEntry::of(place.index, &batch.header, &batch.bytes).ok_or(lost)?;
         match (partition.producers().judge(&entry, Source::of(&asker), self.config.mutant), asker) {
             (Verdict::New, _) => {
-                let number = self.coordinators.append_marker(&topic.name, log_id, marker).map_err(AppendEnd::Lost)?;
-                self.coordinators.markers.insert((log_id, number), asker);
+                let number = self.control.coordinators.append_marker(&topic.name, log_id, marker).map_err(AppendEnd::Lost)?;
+                self.control.coordinators.markers.insert((log_id, number), asker);
                 Ok(Asker::Coordinator { log_id, number })
             }
             // The log would take it from an administrator, and the coordinator would not know.

@@ -66,7 +66,7 @@ impl Broker {
 
     /// The answer of the coordinator in this log to a census.
     pub(super) fn logs_with_letters(&self, coordinator: LogId, group: &str) -> Result<Bytes, ErrorCode> {
-        let groups = self.coordinators.groups.runtime.state(coordinator).ok_or(ErrorCode::CoordinatorLoadInProgress)?;
+        let groups = self.control.coordinators.groups.runtime.state(coordinator).ok_or(ErrorCode::CoordinatorLoadInProgress)?;
         let waiting = groups.progress(group).iter().filter(|(_, progress)| has_letters(progress));
         Ok(waiting.flat_map(|(log_id, _)| log_id.0.to_be_bytes()).collect())
     }
