@@ -67,6 +67,7 @@ mod retention;
 #[cfg(test)]
 pub(crate) mod rig;
 mod security;
+mod shards;
 mod sharing;
 mod status;
 mod stopping;
@@ -98,6 +99,7 @@ pub use notices::Notices;
 pub use open_controllers::{OPEN_CONTROLLERS, OPEN_DANGER, OPEN_REMEDY};
 pub use recovery::Recovery;
 pub use replica_news::{ReplicaChange, ReplicaNews};
+pub use shards::{FromShard, Shard, ToShard};
 pub use sharing::{ShareGroupMetrics, ShareMetrics};
 pub use status::{RefusedTopic, Status};
 pub use store_checks::{StoreChange, StoreCheck};
@@ -132,14 +134,16 @@ use verification::Verification;
 use verification_messages::VerificationQuestions;
 use work::Work;
 
-/// One broker.
+/// One broker. If it has several shards (`broker/shards`), this is shard 0, and each other one has a value of this type inside.
 #[derive(Debug)]
 pub struct Broker {
     config: BrokerConfig,
     settings: BrokerSettings,
     /// Replicas and what this broker knows of the cluster.
     pub(crate) local: Local,
+    /// Empty except in shard 0.
     pub(crate) control: Control,
+    ties: shards::Ties,
     /// Requests that came before this broker registered with the controller.
     pub(crate) before_registration: Tracked<BeforeRegistration>,
     /// Requests that wait.
@@ -195,6 +199,7 @@ pub struct Broker {
 /// The state that a broker has only once, however its partitions are divided.
 #[derive(Debug)]
 pub(crate) struct Control {
+    hub: shards::Hub,
     /// Metadata requests that wait for the first leaders of new partitions.
     pub(crate) first_leaders: Tracked<FirstLeaders>,
     pub(crate) sessions: Tracked<FetchSessions>,
@@ -226,6 +231,10 @@ pub(crate) struct Control {
 impl Broker {
     /// Takes one input. Work that can wait is left for the end of the round.
     pub fn step(&mut self, now: Now, input: Input, out: &mut Outputs) {
+        if self.is_hub() { self.deal_input(now, input, out) } else { self.take_input(now, input, out) }
+    }
+
+    fn take_input(&mut self, now: Now, input: Input, out: &mut Outputs) {
         match input {
             Input::Tick => {}
             Input::Opened { connection: _ } => {}
@@ -261,10 +270,17 @@ impl Broker {
         self.run_timers(now, out);
         go_through(|| self.pass(now, out));
         self.tell_store(now, out);
+        if !self.place().is_first() {
+            return self.go_on_stopping(now);
+        }
         self.tell_security(now, out);
         self.control.intakes.tell(out);
         self.tell_peers(out);
         self.finish_stop(now, out);
+        if self.is_hub() {
+            self.spread_meta_log();
+            self.spread_surroundings(now);
+        }
     }
 
     /// When to send a tick at the latest.
@@ -280,7 +296,7 @@ impl Broker {
         };
         due(self.has_round_work().then_some(Instant(0)), "work left over from the last round");
         due(self.local.replicas.next_deadline(), "a raft tick");
-        due(self.local.controller.next_deadline(), "the controller");
+        due(self.controller_due(), "the controller");
         due(self.parking.next_deadline(), "the patience of a parked request");
         due(self.control.coordinators.next_deadline(), "a timer of a coordinator");
         due(self.group_lag_due(), "the lag of consumer groups");
@@ -298,20 +314,20 @@ impl Broker {
     /// How often a replica of this broker has gone to sleep because its partition was idle.
     #[must_use]
     pub fn sleeps(&self) -> u64 {
-        self.local.replicas.sleeps()
+        self.held_shards().map(|shard| shard.local.replicas.sleeps()).sum()
     }
 
     /// The number of all ticks and visits of replicas. The simulator charges time for them.
     #[doc(hidden)]
     #[must_use]
     pub fn effort(&self) -> u64 {
-        self.local.replicas.effort()
+        self.held_shards().map(|shard| shard.local.replicas.effort()).sum()
     }
 
     /// Lets so few replicas count as many, so that a small simulated cluster meets the budgets of a large one.
     #[doc(hidden)]
     pub fn set_crowd(&mut self, replicas: usize) {
-        self.local.replicas.set_crowd(replicas);
+        self.set_in_all(|shard| shard.local.replicas.set_crowd(replicas));
     }
 
     /// The birth number of the cluster that the data folder belongs to; 0 for an empty folder.
@@ -326,31 +342,37 @@ impl Broker {
         BrokerView {
             logs: self.log_views().collect(),
             held: self.before_registration.len(),
-            parked: self.parking.len(),
-            reads: self.reads.len(),
+            parked: self.held_shards().map(|shard| shard.parking.len()).sum(),
+            reads: self.held_shards().map(|shard| shard.reads.len()).sum(),
         }
     }
 
     /// All logs that take part in elections, for checkers, ascending.
     pub fn log_views(&self) -> impl Iterator<Item = crate::raft::LogView> {
-        self.local.replicas.views()
+        self.revised_replicas().filter_map(|(_, raft)| raft.view_if_open())
     }
 
     /// All replicas with their revisions, for checkers, ascending.
     pub fn revised_replicas(&self) -> impl Iterator<Item = (GroupRevision, &RaftGroup)> {
-        self.local.replicas.revised_groups()
+        let (alone, mut all) = ((!self.is_hub()).then(|| self.local.replicas.revised_groups()), Vec::new());
+        if self.is_hub() {
+            all.reserve(self.ties.owners.logs().len() + 1);
+            self.held_shards().for_each(|shard| all.extend(shard.local.replicas.revised_groups()));
+            all.sort_unstable_by_key(|(_, raft)| raft.id());
+        }
+        alone.into_iter().flatten().chain(all)
     }
 
     /// How much of a log each voter has fsynced, as its leader knows it, for checkers. Empty unless this broker leads.
     pub fn counted(&self, log_id: LogId) -> impl Iterator<Item = (BrokerId, Index)> {
-        let leader = self.local.replicas.group(log_id).filter(|raft| raft.is_leader());
+        let leader = self.holder(log_id).local.replicas.group(log_id).filter(|raft| raft.is_leader());
         leader.into_iter().flat_map(RaftGroup::positions)
     }
 
     /// The members of a log as this broker's replica has them.
     #[must_use]
     pub fn members(&self, log_id: LogId) -> Option<&crate::log::Members> {
-        self.local.replicas.group(log_id).map(RaftGroup::members)
+        self.holder(log_id).local.replicas.group(log_id).map(RaftGroup::members)
     }
 
     /// Grows whenever a coordinator may have changed.
@@ -361,7 +383,7 @@ impl Broker {
     /// The producers of a log as its committed entries define them, for checkers.
     #[must_use]
     pub fn producers(&self, log_id: LogId) -> Option<&ProducerTable> {
-        self.local.partitions.producers(log_id).map(Producers::committed)
+        self.holder(log_id).local.partitions.producers(log_id).map(Producers::committed)
     }
 
     /// The groups that this broker coordinates by the records of a log, for checkers. `None` while it loads them.
@@ -376,6 +398,13 @@ impl Broker {
         self.local.leaders.get(log_id)
     }
 
+    /// The same as the log's own shard knows it, which tells shard 0.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn leadership_at_source(&self, log_id: LogId) -> Option<&crate::partition::Leadership> {
+        self.holder(log_id).leadership(log_id)
+    }
+
     /// The cluster's state as this broker knows it, for checkers.
     #[must_use]
     pub fn cluster(&self) -> &ClusterState {
@@ -384,11 +413,15 @@ impl Broker {
 
     /// All logs, for checkers, except those that a snapshot is replacing.
     pub fn logs(&self) -> impl Iterator<Item = (LogId, &ReplicaLog)> {
-        self.local.replicas.groups().filter(|raft| !raft.is_installing() && !raft.is_hollow()).map(|raft| (raft.id(), raft.log()))
+        self.revised_replicas()
+            .map(|(_, raft)| raft)
+            .filter(|raft| !raft.is_installing() && !raft.is_hollow())
+            .map(|raft| (raft.id(), raft.log()))
     }
 
     /// One pass over everything that has work. Returns whether no work is left.
     fn pass(&mut self, now: Now, out: &mut Outputs) -> bool {
+        self.take_own_reports(now, out);
         self.look_at_unverified(now, out);
         self.propose_collected(now, out);
         let events = self.local.replicas.end_round(now, out);
@@ -407,13 +440,21 @@ impl Broker {
             self.run_sharing(now, out);
         }
         self.send_markers(now, out);
+        self.take_own_reports(now, out);
         is_quiet && !self.has_round_work()
     }
 
+    /// The other shards only follow the metadata.
+    fn controller_due(&self) -> Option<Instant> {
+        self.local.controller.next_deadline().filter(|_| self.place().is_first())
+    }
+
     fn has_round_work(&self) -> bool {
-        self.local.partitions.is_collecting()
+        self.has_own_reports()
+            || self.local.partitions.is_collecting()
             || !self.woken.is_empty()
             || self.verification.has_news()
+            || self.markers.has_news()
             || self.sharing.has_work()
             || self.local.replicas.has_work()
     }
@@ -423,7 +464,7 @@ impl Broker {
         if is_due(self.local.replicas.next_deadline()) {
             self.local.replicas.tick(now);
         }
-        if is_due(self.local.controller.next_deadline()) {
+        if is_due(self.controller_due()) {
             self.local.controller.tick(now);
         }
         while let Some(number) = self.parking.expired(now.monotonic) {
@@ -434,7 +475,7 @@ impl Broker {
         if is_due(self.sharing.next_deadline()) {
             self.run_share_timers(now, out);
         }
-        self.ask_for_group_lag(now, out);
+        self.ask_for_group_lag(now);
         self.warn_backups(now);
         self.run_retention(now);
         self.run_compaction(now);

@@ -36,6 +36,8 @@ pub struct Checked {
     logs: Vec<(GroupRevision, LogState)>,
     /// Whether askers waited for a partition. Their checks read more of its log than [`LogState`] has.
     has_acks: bool,
+    /// The same for the other shards.
+    shards: Vec<Checked>,
 }
 
 /// The values of a log that the checks of its producers and of the leader table read.
@@ -68,6 +70,18 @@ impl Checked {
     /// # Panics
     /// When one is broken, with the values.
     pub fn check_round(&mut self, broker: &Broker) {
+        (0..broker.held_shards().count()).for_each(|number| self.check_shard(broker, number));
+    }
+
+    /// The same for one shard that the broker holds.
+    #[doc(hidden)]
+    pub fn check_shard(&mut self, broker: &Broker, number: usize) {
+        let Some((at, shard)) = number.checked_sub(1).zip(broker.held_shards().nth(number)) else { return self.check(broker) };
+        self.shards.resize_with(number.max(self.shards.len()), Checked::default);
+        self.shards[at].check(shard);
+    }
+
+    fn check(&mut self, broker: &Broker) {
         if is_news(&mut self.controller, broker.local.controller.revision()) {
             broker.local.controller.check_invariants();
         }

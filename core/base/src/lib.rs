@@ -35,6 +35,8 @@ pub mod record;
 pub mod request_values;
 pub mod security;
 pub mod sequence;
+#[doc(hidden)]
+pub mod shard_place;
 pub mod share_progress;
 pub mod sorted;
 pub mod time;

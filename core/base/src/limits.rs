@@ -217,6 +217,13 @@ pub const SNAPSHOT_PART_BYTES_MAX: u32 = 1024 * 1024;
 /// Partitions that a broker copies by snapshot at the same time. Each has one part in progress, so these take at most 4 MiB.
 /// Further partitions wait.
 pub const SNAPSHOT_COPIES_MAX: usize = 4;
+/// Shards of a broker. A broker with a higher `ottla.shards` does not start.
+pub const SHARDS_MAX: usize = 16;
+/// Bytes of requests and frames that wait for a shard, and an eighth of that if it hangs. The broker then drops its frames, and
+/// closes the connections of its requests.
+pub const SHARD_BACKLOG_BYTES_MAX: usize = 512 * 1024 * 1024;
+/// Milliseconds for which a shard may hang while shard 0 runs. Then the broker ends.
+pub const SHARD_SILENCE_MS_MAX: u64 = 120_000;
 /// Segments of a snapshot: 30 TB at Kafka's default of 1 GiB each. A follower that needs a snapshot of a longer log stays behind
 /// until retention has shortened the log.
 pub const SNAPSHOT_FILES_MAX: usize = 30_000;

@@ -422,6 +422,24 @@ catalogue! {
     SessionMissesCommit = 297,
     /// An append that is written only once overtakes those that wait in memory for its segment.
     SingleWriteOvertakesTail = 298,
+    /// A shard sends a vote before shard 0 has made it durable.
+    ShardVotesEarly = 299,
+    /// Requests of one connection overtake each other on their way to a shard.
+    RequestsOvertake = 300,
+    /// A shard gets a change of the metadata after later requests, so it uses a revoked ACL after the answer.
+    ShardMetadataLate = 301,
+    /// Each shard spends all free disk space, so together they spend the reserve.
+    ShardsSpendReserve = 302,
+    /// A hung shard hides behind the pulses of shard 0.
+    HungShardHidden = 303,
+    /// A new file of the meta log lacks the logs of the other shards.
+    CheckpointLacksShards = 304,
+    /// Shard 0 does not hear that a log of a waiting fetch has news.
+    ShardStirsNobody = 305,
+    /// Shard 0 does not hear of the leaders of other shards' logs.
+    ShardKeepsLeaders = 306,
+    /// Shard 0 answers a Produce request for several shards when the first of them has answered.
+    FirstPartAnswers = 307,
 }
 
 impl Mutant {

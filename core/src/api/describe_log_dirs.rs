@@ -46,6 +46,14 @@ pub fn respond(view: &View<'_>, request: &DescribeLogDirsRequest) -> DescribeLog
     DescribeLogDirsResponse { results: view.log_dirs().iter().map(result).collect(), ..DescribeLogDirsResponse::default() }
 }
 
+/// Adds the replicas that another shard has in the same folder.
+pub(super) fn join(folder: &mut Results, other: Results) {
+    let mut topics: SortedMap<Text, Vec<Partitions>> = SortedMap::new();
+    folder.topics.drain(..).chain(other.topics).for_each(|topic| topics.entry(topic.name).or_default().extend(topic.partitions));
+    topics.values_mut().for_each(|partitions| partitions.sort_by_key(|it| it.partition_index));
+    folder.topics.extend(topics.into_iter().map(|(name, partitions)| Topics { name, partitions }));
+}
+
 /// The replicas of a topic in a folder.
 fn describe(view: &View<'_>, folder: &Folder, topic: &TopicState, is_wanted: impl Fn(i32) -> bool) -> Topics {
     let numbered = (0..).zip(&topic.partitions).filter(|(number, _)| is_wanted(*number));

@@ -16,6 +16,12 @@
 //! requested offset answers NOT_LEADER_OR_FOLLOWER. Kafka answers OFFSET_OUT_OF_RANGE, which makes a client with old metadata
 //! reset its position.
 
+mod far;
+mod runs;
+
+pub(crate) use far::Looked;
+use runs::{aborted_in, cut, offset_end};
+
 use super::fetch_session::{Key, SessionUse};
 use super::{READ_COMMITTED, TopicKey, View, check_epoch};
 use crate::disk::{FileName, ReadBytes};
@@ -44,6 +50,7 @@ struct Wanted {
     bytes_max: i32,
     /// Its log, or the error if there is no such partition.
     log_id: Result<LogId, ErrorCode>,
+    far: Option<Box<far::Far>>,
 }
 
 /// A fetch request on its way to its answer.
@@ -67,10 +74,11 @@ pub struct FetchJob {
     /// Whether the request has had to wait for the remote store.
     awaits_object: bool,
     is_new: bool,
+    pub(crate) spread: far::Spread,
 }
 
 /// What one partition answers.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Clone)]
 struct Answer {
     error: Option<ErrorCode>,
     high_watermark: i64,
@@ -86,7 +94,7 @@ struct Answer {
     aborted: Option<Vec<AbortedTransactions>>,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Clone)]
 enum Records {
     #[default]
     None,
@@ -143,6 +151,7 @@ impl FetchJob {
             reads_open: 0,
             awaits_object: false,
             is_new: true,
+            spread: far::Spread::default(),
         };
         job.add(view, request.topics);
         job
@@ -178,15 +187,20 @@ impl FetchJob {
     /// The partitions of a session that have nothing for the consumer: neither in the answer, nor after its reads.
     pub(crate) fn idle(&self, view: &View<'_>) -> Vec<(Key, LogId)> {
         let answers = self.due.iter().flatten().filter(|_| self.session.going() != 0);
-        let idle = self.wanted.iter().zip(answers).filter(|(wanted, answer)| {
-            let ends = |it: &Answer| {
-                let end = if self.isolation == READ_COMMITTED { it.last_stable } else { it.high_watermark };
-                (wanted.offset >= end && !it.is_elsewhere()).then_some((it.high_watermark, it.log_start))
-            };
-            ends(answer).is_some_and(|told| ends(&self.look(view, wanted, 0, false)) == Some(told))
-        });
+        let idle = self.wanted.iter().zip(answers).filter(|(wanted, answer)| self.is_idle(view, wanted, answer));
         let key = |wanted: &Wanted| (self.topics[wanted.topic].0.clone(), self.topics[wanted.topic].1, wanted.partition);
         idle.filter_map(|(wanted, _)| Some((key(wanted), wanted.log_id.ok()?))).collect()
+    }
+
+    fn is_idle(&self, view: &View<'_>, wanted: &Wanted, answer: &Answer) -> bool {
+        if let Some(far) = &wanted.far {
+            return far.is_idle();
+        }
+        let ends = |it: &Answer| {
+            let end = if self.isolation == READ_COMMITTED { it.last_stable } else { it.high_watermark };
+            (wanted.offset >= end && !it.is_elsewhere()).then_some((it.high_watermark, it.log_start))
+        };
+        ends(answer).is_some_and(|told| ends(&self.look(view, wanted, 0, false)) == Some(told))
     }
 
     /// The replicas of this broker whose news wakes the request.
@@ -198,20 +212,13 @@ impl FetchJob {
     /// request waits.
     pub fn evaluate(&mut self, view: &View<'_>, patience: Patience) -> Option<Vec<(usize, DiskRead)>> {
         assert!(self.due.is_none(), "a due fetch is not evaluated again");
-        let mut answers = Vec::with_capacity(self.wanted.len());
-        let mut found = 0;
-        let is_new = core::mem::take(&mut self.is_new);
-        let mut left = i64::from(self.bytes_max);
-        let mut is_urgent = !self.has_resting && self.wanted.iter().all(|w| w.log_id.is_err());
-        for wanted in &self.wanted {
-            let answer = self.look(view, wanted, left, found == 0);
-            let bytes = answer.records.bytes();
-            // Remote records do not get more by waiting. An error of the store waits, or the consumer would ask in a tight loop.
-            is_urgent |= if answer.is_remote { bytes > 0 } else { wanted.log_id.is_ok() && answer.is_elsewhere() };
-            found += bytes;
-            left -= i64::try_from(bytes).unwrap_or(i64::MAX);
-            answers.push(answer);
-        }
+        let ((mut answers, found), is_new) = (self.look_at_all(view), core::mem::take(&mut self.is_new));
+        // Remote records do not get more by waiting. An error of the store waits, or the consumer would ask in a tight loop.
+        let is_urgent = |(wanted, it): (&Wanted, &Answer)| {
+            if it.is_remote { it.records.bytes() > 0 } else { wanted.log_id.is_ok() && it.is_elsewhere() }
+        };
+        let is_urgent =
+            !self.has_resting && self.wanted.iter().all(|w| w.log_id.is_err()) || self.wanted.iter().zip(&answers).any(is_urgent);
         if found == 0 && answers.iter().any(|answer| answer.is_remote) {
             if !is_urgent && (is_new || patience == Patience::Left) {
                 self.awaits_object = true;
@@ -222,9 +229,23 @@ impl FetchJob {
                 *answer = Answer::failed(being_repaired(self.version), None);
             }
         }
-        if patience == Patience::Left && found < self.bytes_min && !is_urgent {
-            return None;
+        (patience == Patience::Over || found >= self.bytes_min || is_urgent || self.keeps_too_much())
+            .then(|| self.settle(answers))
+    }
+
+    /// The answer of each partition, and the bytes of all.
+    fn look_at_all(&self, view: &View<'_>) -> (Vec<Answer>, usize) {
+        let (mut answers, mut found) = (Vec::with_capacity(self.wanted.len()), 0);
+        for wanted in &self.wanted {
+            let answer =
+                self.look(view, wanted, i64::from(self.bytes_max) - i64::try_from(found).unwrap_or(i64::MAX), found == 0);
+            found += answer.records.bytes();
+            answers.push(answer);
         }
+        (answers, found)
+    }
+
+    fn settle(&mut self, answers: Vec<Answer>) -> Vec<(usize, DiskRead)> {
         let reads: Vec<(usize, DiskRead)> = answers
             .iter()
             .enumerate()
@@ -235,7 +256,7 @@ impl FetchJob {
             .collect();
         self.reads_open = reads.len();
         self.due = Some(answers);
-        Some(reads)
+        reads
     }
 
     /// A read of [`FetchJob::evaluate`] is done.
@@ -295,6 +316,9 @@ impl FetchJob {
     }
 
     fn look(&self, view: &View<'_>, wanted: &Wanted, left: i64, is_first: bool) -> Answer {
+        if let Some(far) = &wanted.far {
+            return far.answer_within(left.min(wanted.bytes_max.into()), is_first);
+        }
         if self.isolation != 0 && self.isolation != 1 {
             return Answer::failed(ErrorCode::UnknownServerError, Some(Vec::new()));
         }
@@ -460,6 +484,7 @@ impl Wanted {
             offset: asked.fetch_offset,
             last_fetched_epoch: asked.last_fetched_epoch,
             bytes_max: asked.partition_max_bytes,
+            far: None,
             log_id,
         }
     }
@@ -525,58 +550,6 @@ impl Answer {
 fn hint(view: &View<'_>, wanted: &Wanted, error: i16) -> Option<(BrokerId, LeaderEpoch)> {
     let is_hinted = error == ErrorCode::NotLeaderOrFollower.code() || error == ErrorCode::FencedLeaderEpoch.code();
     if is_hinted { view.hint(wanted.log_id.ok()?) } else { None }
-}
-
-/// The aborted transactions with records in what a consumer gets from `from` on.
-fn aborted_in(partition: &Partition, from: Offset, records: &Records, mutant: Mutant) -> Vec<AbortedTransactions> {
-    let table = partition.producers().committed();
-    let Records::Ready(run) = records else { return Vec::new() };
-    if table.aborted().next_back().is_none_or(|last| last.marker < from) {
-        return Vec::new();
-    }
-    let Some(end) = run.slices.iter().rev().find_map(offset_end) else { return Vec::new() };
-    // A compaction may have removed markers before the first batch.
-    let from =
-        run.slices.first().and_then(|slice| BatchHeader::parse(slice).ok()).map_or(from, |first| first.base_offset.max(from));
-    let is_told = |first: Offset| first >= from || !mutant.is(Mutant::AbortedOnlyFromHere);
-    let aborted = table.aborted_within(from, end).filter(|aborted| is_told(aborted.first));
-    aborted.map(|a| AbortedTransactions { producer_id: a.producer_id, first_offset: a.first.0 }).collect()
-}
-
-/// The offset after the last batch whose header is in these bytes.
-fn offset_end(batches: &Bytes) -> Option<Offset> {
-    let mut rest = &batches[..];
-    let mut end = None;
-    while let Ok(header) = BatchHeader::parse(rest) {
-        end = Some(header.offset_end());
-        rest = rest.get(header.total_len()..).unwrap_or_default();
-    }
-    end
-}
-
-/// Cuts a run of batches to `bytes_max`. As in Kafka the cut may go through a batch, and clients drop the incomplete one. With
-/// `whole_first` the first batch stays whole; without it a run is empty if its first batch does not fit.
-fn cut(mut run: RecordRun, bytes_max: u32, whole_first: bool) -> Records {
-    let limit = usize::try_from(bytes_max).unwrap_or(usize::MAX);
-    if run.bytes <= limit {
-        return Records::Ready(run);
-    }
-    let first = first_batch_length(&run);
-    if first > limit && !whole_first {
-        return Records::None;
-    }
-    let mut left = limit.max(first);
-    for slice in &mut run.slices {
-        slice.truncate(left);
-        left -= slice.len();
-    }
-    run.slices.retain(|slice| !slice.is_empty());
-    run.bytes = run.slices.iter().map(Bytes::len).sum();
-    Records::Ready(run)
-}
-
-fn first_batch_length(run: &RecordRun) -> usize {
-    run.slices.first().and_then(|slice| BatchHeader::parse(slice).ok()).map_or(0, |header| header.total_len())
 }
 
 fn node_endpoint(endpoint: super::Endpoint) -> response::NodeEndpoints {

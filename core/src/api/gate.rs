@@ -123,7 +123,7 @@ impl View<'_> {
     }
 
     /// The client's address.
-    pub(super) fn address(&self) -> Option<IpAddr> {
+    pub(crate) fn address(&self) -> Option<IpAddr> {
         self.gate.memory.borrow().clients.get(&self.client?.0)?.address
     }
 

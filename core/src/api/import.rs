@@ -36,7 +36,7 @@ pub struct ImportRequest {
     /// The request without its records.
     pub(crate) request: ProduceRequest,
     /// The batches of each partition, in the order of the request.
-    runs: Vec<Result<Vec<CheckedBatch>, BatchFault>>,
+    pub(super) runs: Vec<Result<Vec<CheckedBatch>, BatchFault>>,
 }
 
 /// The batches of one partition that may be appended.

@@ -220,7 +220,8 @@ pub(super) fn last_in_sync(view: &View<'_>, partition: &PartitionState, leader: 
     // This broker knows before the leader that its replica has lost records.
     let is_lost = |id: BrokerId| {
         id == view.broker
-            && view.replica(partition.log_id).is_some_and(|(_, raft)| raft.promises() != Promises::Known || raft.is_hollow())
+            && (view.offline.emptied.contains(&partition.log_id)
+                || view.replica(partition.log_id).is_some_and(|(_, raft)| raft.promises() != Promises::Known || raft.is_hollow()))
     };
     let assignment = view.cluster.changed_assignment(partition.log_id);
     let votes = |id: BrokerId| assignment.is_none_or(|known| known.members.is_settled_voter(id));

@@ -103,6 +103,7 @@ pub(crate) mod offset_commit;
 pub(crate) mod offset_delete;
 pub(crate) mod offset_fetch;
 pub(crate) mod offset_for_leader_epoch;
+pub(crate) mod parts;
 mod plan;
 pub(crate) mod produce;
 pub(crate) mod push_telemetry;
@@ -294,6 +295,15 @@ pub struct ReplyTo {
 }
 
 impl ReplyTo {
+    /// The same for one shard's part of the request. Only the whole answer has a throttle time, so a negative one marks a part.
+    pub(crate) fn for_part(self) -> ReplyTo {
+        ReplyTo { throttle_ms: -1, ..self }
+    }
+
+    pub(crate) fn is_part(&self) -> bool {
+        self.throttle_ms < 0
+    }
+
     /// Sends an answer. Closes the connection instead if the answer is too large for the size field of a frame.
     pub fn answer<M: Message>(&self, body: &M, out: &mut Outputs) {
         let frame = encode_throttled_response(body, self.version, self.correlation_id, self.throttle_ms);

@@ -11,6 +11,7 @@
 use super::{TopicKey, View};
 use crate::controller::{TopicState, is_internal_topic};
 use crate::ids::{LogId, Offset, TopicId};
+use crate::output::{Output, Outputs};
 use crate::partition::{Acks, AppendEnd};
 use crate::protocol::messages::produce::{ProduceRequest, ProduceResponse, response};
 use crate::protocol::{ErrorCode, Text, Uuid};
@@ -129,10 +130,7 @@ pub fn decide(
         -1 => Some(Acks::All),
         _ => None,
     };
-    let is_transactional = |batch: &Result<CheckedBatch, BatchFault>| batch.as_ref().is_ok_and(|b| b.header.is_transactional());
-    // A transactional batch without a transactional id fails the request as a whole, as unauthorised (Kafka says 53 even without
-    // an authorizer).
-    let unauthorized = request.transactional_id.is_none() && batches.iter().any(is_transactional);
+    let unauthorized = lacks_transactional_id(&request, &batches);
     // Most requests have one batch, and an empty vector would grow to four at once.
     let few = batches.len().min(FEW);
     let (topics, parts) = (Vec::with_capacity(1), Vec::with_capacity(few));
@@ -158,6 +156,18 @@ pub fn decide(
         }
     }
     (job, admitted)
+}
+
+/// A transactional batch without a transactional id fails the request as a whole, as unauthorised (Kafka says 53 even without an
+/// authorizer).
+pub(super) fn lacks_transactional_id(request: &ProduceRequest, batches: &[Result<CheckedBatch, BatchFault>]) -> bool {
+    request.transactional_id.is_none() && batches.iter().flatten().any(|batch| batch.header.is_transactional())
+}
+
+/// Ends a request with acks=0. Only a closed connection can tell its producer of an error.
+pub(crate) fn end_silently(reply: super::ReplyTo, has_error: bool, out: &mut Outputs) {
+    let (connection, number, reason) = (reply.connection, reply.number, "a produce request with acks=0 failed");
+    if has_error { out.push(Output::Close { connection, number, reason }) } else { reply.skip(out) }
 }
 
 /// How a version names topics.

@@ -50,6 +50,8 @@ pub(crate) struct ShareJob {
     pub(crate) has_awaited_turn: bool,
     /// Whether the broker has dropped one of them. The fetch then ends as soon as it has asked the others.
     pub(crate) has_lost_partition: bool,
+    /// In a step: whether the member's session has ended.
+    pub(crate) has_lost_session: bool,
     /// Whether it has stopped waiting for records.
     pub(crate) is_due: bool,
     /// The revision that the coordinator has yet to store, for each log.

@@ -118,7 +118,11 @@ impl<'a> View<'a> {
     /// Whether the data folder of a broker's replica has failed.
     #[must_use]
     pub fn is_offline(&self, broker: BrokerId, log_id: LogId) -> bool {
-        if broker == self.broker { self.replicas.is_offline(log_id) } else { self.offline.has(broker, log_id) }
+        if broker == self.broker {
+            self.replicas.is_offline(log_id) || self.offline.of_shards.contains(&log_id)
+        } else {
+            self.offline.has(broker, log_id)
+        }
     }
 
     /// The leader of a log, unless it is unknown or its data folder has failed.

@@ -73,7 +73,8 @@ impl Broker {
         }
         let Round { new, repeated, refused } = partition.judge(taken, place, term, self.config.mutant);
         // Consumers that have read everything wait for these records, and see them when they are committed.
-        let has_readers = !partition.fetchers.is_empty() || self.control.sessions.rests(log_id);
+        let has_readers =
+            !partition.fetchers.is_empty() || self.control.sessions.rests(log_id) || self.ties.watched.contains(&log_id);
         for (asker, error) in refused {
             self.told(now, asker, Told::Append(log_id, AppendEnd::Refused(error)), out);
         }

@@ -32,8 +32,12 @@ impl Broker {
     /// Reports sizes and plans, if it is time.
     pub(super) fn run_balancer(&mut self, now: Now) {
         let mode = self.config.upkeep.balancer;
-        let Some(controller) =
-            self.local.controller.leader().filter(|_| mode != Balancer::Off && now.monotonic >= self.balancing.plan_at)
+        let Some(controller) = self
+            .local
+            .controller
+            .leader()
+            .or(self.ties.surroundings.controller)
+            .filter(|_| mode != Balancer::Off && now.monotonic >= self.balancing.plan_at)
         else {
             return;
         };
@@ -43,9 +47,9 @@ impl Broker {
             sizes.put_u64_le(raft.id().0);
             sizes.put_u64_le(raft.log().bytes());
         }
-        if controller != self.config.broker {
+        if controller != self.config.broker || !self.place().is_first() {
             self.balancing.sizes.clear();
-            return self.local.replicas.send(controller, MessageKind::Sizes, sizes.freeze());
+            return self.send_message(controller, MessageKind::Sizes, sizes.freeze());
         }
         self.sizes_message(sizes.freeze());
         let Some(moves) = self.plan_moves() else { return };

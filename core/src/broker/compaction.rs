@@ -62,6 +62,14 @@ pub struct CompactionTotals {
     pub bytes_after: u64,
 }
 
+impl CompactionTotals {
+    pub(super) fn add(&mut self, other: CompactionTotals) {
+        self.count += other.count;
+        self.bytes_before += other.bytes_before;
+        self.bytes_after += other.bytes_after;
+    }
+}
+
 /// A follower that copies a snapshot, or the entries that the log got meanwhile.
 #[derive(Clone, Copy, Debug)]
 struct CatchingUp {
@@ -254,7 +262,7 @@ impl Broker {
 
     /// Handles a question or an answer of another broker.
     pub(super) fn compaction_message(&mut self, from: BrokerId, body: &[u8]) {
-        if body == QUESTION {
+        if body == QUESTION && self.place().is_first() {
             self.local.replicas.send(from, MessageKind::Compaction, Bytes::from_static(ANSWER));
         } else if body.len() >= ANSWER.len() && body[0] == ANSWER[0] {
             self.compactions.able.insert(from);
@@ -274,10 +282,7 @@ impl Broker {
 
     /// A replica has compacted its log.
     pub(super) fn note_compaction(&mut self, bytes_before: u64, bytes_after: u64) {
-        let totals = &mut self.compactions.totals;
-        totals.count += 1;
-        totals.bytes_before += bytes_before;
-        totals.bytes_after += bytes_after;
+        self.compactions.totals.add(CompactionTotals { count: 1, bytes_before, bytes_after });
     }
 }
 

@@ -47,7 +47,7 @@ impl Broker {
             return reply.answer(&election.job.respond(), out);
         }
         if election.looks.is_multiple_of(ASK_LOOKS) {
-            self.ask_for_leaders(now, &waiting, election.job.is_unclean);
+            self.ask_for_leaders(&waiting, election.job.is_unclean);
         }
         election.looks += 1;
         let deadline = Some(election.end.min(now.monotonic.plus_ms(LOOK_MS)));
@@ -62,7 +62,7 @@ impl Broker {
     }
 
     /// Asks the leaders of these logs to hand over, this broker included. In unclean elections, asks the new leaders.
-    fn ask_for_leaders(&mut self, now: Now, logs: &[(LogId, BrokerId)], is_unclean: bool) {
+    fn ask_for_leaders(&mut self, logs: &[(LogId, BrokerId)], is_unclean: bool) {
         let mut messages: SortedMap<BrokerId, BytesMut> = SortedMap::new();
         for (log_id, wanted) in logs {
             if let Some(to) =
@@ -71,14 +71,8 @@ impl Broker {
                 messages.entry(to).or_default().put_u64_le(log_id.0);
             }
         }
-        for (to, body) in messages {
-            match (to == self.config.broker, is_unclean) {
-                (true, true) => self.unclean_message(now, body.freeze()),
-                (true, false) => self.elect_message(now, body.freeze()),
-                (false, true) => self.local.replicas.send(to, MessageKind::UncleanElections, body.freeze()),
-                (false, false) => self.local.replicas.send(to, MessageKind::Elections, body.freeze()),
-            }
-        }
+        let kind = if is_unclean { MessageKind::UncleanElections } else { MessageKind::Elections };
+        messages.into_iter().for_each(|(to, body)| self.send_message(to, kind, body.freeze()));
     }
 
     /// Another broker passes on the request of its client.

@@ -1,19 +1,21 @@
 //! The broker reacts to changes of its logs and of the cluster metadata: it acknowledges batches, wakes waiting Fetch requests,
 //! and creates and removes replicas.
 
+use super::shards::Order;
 use super::told::Told;
 use super::{Broker, ReplicaChange};
 use crate::controller::{ClusterChange, ControllerOutput};
 use crate::error::Fatal;
-use crate::ids::{LogId, Term, TopicPartition};
+use crate::ids::{Index, LogId, Term, TopicPartition};
 use crate::mutant::Mutant;
 use crate::output::{Output, Outputs};
-use crate::partition::{Partition, Producers};
+use crate::partition::{Partition, Producers, rules_of};
 use crate::raft::{LogEvent, MessageKind, NewReplica, Proposal, RaftGroup, RaftSettings, quorum_of};
 use crate::time::Now;
+use bytes::Bytes;
 
 /// Milliseconds after which a new leader tells the brokers without a replica. Elections of many logs share one message.
-const NEW_LEADER_NEWS_MS: u64 = 5;
+pub(super) const NEW_LEADER_NEWS_MS: u64 = 5;
 
 /// Bytes of the controller's log between two snapshots of a state with so many bytes: no more is written for snapshots than twice
 /// the log.
@@ -102,8 +104,7 @@ impl Broker {
             LogEvent::Restored { last, producers, state } => {
                 self.local.partitions.restore_producers(log_id, producers.map(|producers| *producers));
                 if let Some(state) = state {
-                    let changes = self.local.controller.restore(now, last, &state);
-                    self.state_replaced(now, changes, out);
+                    self.apply_snapshot(now, last, &state, out);
                 }
                 self.wake(log_id);
             }
@@ -111,6 +112,7 @@ impl Broker {
                 let state = self.local.controller.snapshot();
                 self.local.replicas.set_segment_bytes(log_id, controller_segment_bytes(&self.config.raft, state.len()));
                 self.local.replicas.state_known(state);
+                self.spread_meta_log();
             }
             LogEvent::ProducersWanted => {
                 let known = self.local.partitions.producers(log_id).map(Producers::committed);
@@ -120,12 +122,23 @@ impl Broker {
             LogEvent::Command { index, payload } if log_id != LogId::CONTROLLER => {
                 self.apply_remote(now, log_id, index, &payload, out)
             }
-            LogEvent::Command { index, payload } => {
-                for change in self.local.controller.apply(now, index, &payload) {
-                    self.cluster_change(now, change, out);
-                }
-            }
+            LogEvent::Command { index, payload } => self.apply_command(now, index, &payload, out),
         }
+    }
+
+    /// Applies a committed change of the cluster's metadata.
+    pub(super) fn apply_command(&mut self, now: Now, index: Index, payload: &Bytes, out: &mut Outputs) {
+        self.spread_metadata(|| Order::Command(index, payload.clone()));
+        for change in self.local.controller.apply(now, index, payload) {
+            self.cluster_change(now, change, out);
+        }
+    }
+
+    /// Takes over the metadata of another broker.
+    pub(super) fn apply_snapshot(&mut self, now: Now, last: Index, state: &Bytes, out: &mut Outputs) {
+        self.spread_metadata(|| Order::Snapshot(last, state.clone()));
+        let changes = self.local.controller.restore(now, last, state);
+        self.state_replaced(now, changes, out);
     }
 
     /// Marks the fetches that wait for this log, so that the round looks at them.
@@ -195,9 +208,11 @@ impl Broker {
         let replicas = &self.local.replicas;
         let known = replicas.groups().map(RaftGroup::id).chain(replicas.offline()).chain(replicas.left());
         let gone: Vec<LogId> = known.filter(is_gone).collect();
+        let unowned: Vec<LogId> = self.ties.owners.logs().filter(is_gone).collect();
         for log_id in gone {
             self.cluster_change(now, ClusterChange::ReplicaRemoved { log_id }, out);
         }
+        unowned.into_iter().for_each(|log_id| self.ties.owners.forget(log_id));
     }
 
     /// Creates the replicas that waited for the deletion of an earlier one.
@@ -226,6 +241,17 @@ impl Broker {
 
     fn cluster_change(&mut self, now: Now, change: ClusterChange, out: &mut Outputs) {
         match change {
+            ClusterChange::ControllersChanged(_)
+            | ClusterChange::PartitionsCreated { .. }
+            | ClusterChange::ClusterBegun(_)
+            | ClusterChange::BrokerChanged { .. }
+                if !self.place().is_first() => {}
+            ClusterChange::SettingsChanged { log_id, settings } if !self.owns(log_id) => {
+                if let Some((topic, _)) = self.cluster().partition_of(log_id) {
+                    self.note_intake(topic, &rules_of(&settings));
+                }
+            }
+
             ClusterChange::ReplicaAssigned {
                 log_id,
                 topic,
@@ -239,6 +265,12 @@ impl Broker {
                 settings,
             } => {
                 self.tell_folder_rules(out);
+                let first = self.cluster().place_of(log_id).and_then(|(.., partition)| partition.replicas.first().copied());
+                self.ties.owners.assign(log_id, Some(&label), first == Some(self.config.broker));
+                if !self.owns(log_id) {
+                    return self.note_intake(topic, &rules_of(&settings));
+                }
+                self.ties.has_news |= is_forgotten;
                 self.change_members(now, log_id, &members, out);
                 if self.local.replicas.is_removing(log_id) {
                     self.postponed.insert(log_id);
@@ -266,7 +298,9 @@ impl Broker {
                 self.note_intake(topic, &rules);
             }
             ClusterChange::ReplicaRemoved { log_id } => {
-                self.remove_replica(now, log_id, out);
+                if self.owns(log_id) || self.local.replicas.recorded_members(log_id).is_some() {
+                    self.remove_replica(now, log_id, out);
+                }
                 self.local.leaders.remove(log_id);
             }
             ClusterChange::ReplicaElsewhere { log_id, epoch } => {
@@ -304,7 +338,8 @@ impl Broker {
                 self.control.intakes.forget(topic);
                 for log_id in logs {
                     self.local.leaders.remove(log_id);
-                    if self.members(log_id).is_none() {
+                    self.ties.owners.forget(log_id);
+                    if self.local.replicas.group(log_id).is_none() {
                         // Forgets a replica that has moved away.
                         self.local.replicas.remove(log_id, out);
                     }

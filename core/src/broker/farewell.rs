@@ -22,14 +22,14 @@ pub(super) const REPEAT_MS: u64 = 25;
 const SILENT_REPEATS: u64 = 60;
 
 /// The stops of other nodes, and their answers to this broker's stop.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Clone, PartialEq, Eq)]
 pub(super) struct Farewells {
     /// Until when each node counts as stopping. That ends by itself, because a message may arrive after the node's restart.
     stopping: SortedMap<BrokerId, Instant>,
     answers: SortedMap<BrokerId, Answers>,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Clone, PartialEq, Eq)]
 struct Answers {
     missing: u64,
     is_fenced: bool,

@@ -12,7 +12,7 @@ use crate::disk::{Folder, FolderNews, FolderOrder};
 use crate::ids::LogId;
 use crate::mutant::Mutant;
 use crate::output::{Output, Outputs};
-use crate::partition::{Leadership, Tell};
+
 use crate::protocol::messages::alter_replica_log_dirs::AlterReplicaLogDirsRequest;
 use crate::raft::{MessageKind, Renewal, VoterChange};
 use crate::time::Now;
@@ -41,10 +41,11 @@ impl Broker {
 
     fn take_offline(&mut self, now: Now, log_id: LogId, out: &mut Outputs) {
         assert!(log_id != LogId::CONTROLLER, "the controller's log is in the first folder");
+        self.ties.has_news = true;
         let Some(raft) = self.local.replicas.group(log_id) else { return self.local.replicas.take_offline(log_id) };
         if raft.is_leader() {
             let in_sync = raft.in_sync(now, self.settings.replica_lag_time_max_ms);
-            self.local.leaders.observe(log_id, Leadership { term: raft.term(), leader: None, in_sync }, Tell::Nobody);
+            self.sighted(log_id, super::leader_news::Sighting::Failed(raft.term(), in_sync));
         }
         if self.config.mutant.is(Mutant::OfflineKeepsWaiters) {
             return self.local.replicas.take_offline(log_id);
@@ -54,8 +55,9 @@ impl Broker {
 
     /// Tells the other brokers which replicas are offline here, so that their Metadata answers say so.
     pub(super) fn spread_offline(&mut self, now: Now) {
+        let is_first = self.place().is_first();
         let Some(message) = self.local.offline.tick(now.monotonic, self.local.replicas.offline()) else { return };
-        for peer in &self.peers_up {
+        for peer in self.peers_up.iter().filter(|_| is_first) {
             self.local.replicas.send(*peer, MessageKind::Offline, message.clone());
         }
     }
@@ -86,6 +88,9 @@ impl Broker {
 
     /// Tells the host if the settings of folders have changed.
     pub(super) fn tell_folder_rules(&mut self, out: &mut Outputs) {
+        if !self.place().is_first() {
+            return;
+        }
         let rules = self.cluster().folder_rules_with(self.config.broker, &self.settings.given);
         if rules != self.control.folder_rules {
             let paths = self.settings.text("log.dirs").unwrap_or_default();
@@ -112,6 +117,6 @@ impl Broker {
         self.tell_folder_rules(out);
         let (moves, answer) = alter_replica_log_dirs::decide(&View { folders, ..self.local.view_for(now, reply) }, request);
         moves.into_iter().for_each(|(log_id, place)| out.push(Output::Folders(FolderOrder::Move(log_id, place))));
-        reply.answer(&answer, out);
+        self.respond(reply, answer, out);
     }
 }

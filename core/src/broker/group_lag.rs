@@ -163,7 +163,7 @@ impl Broker {
     }
 
     /// Asks the leaders of all partitions with committed offsets, if it is time.
-    pub(super) fn ask_for_group_lag(&mut self, now: Now, out: &mut Outputs) {
+    pub(super) fn ask_for_group_lag(&mut self, now: Now) {
         if self.group_lag.ask_at > now.monotonic || self.control.coordinators.groups.runtime.logs().next().is_none() {
             self.group_lag.is_scrape_waiting &= self.group_lag.answers_until > now.monotonic;
             return;
@@ -191,15 +191,7 @@ impl Broker {
         });
         (self.group_lag.open, self.group_lag.measures) = (open, measures);
         for (leader, question) in questions {
-            self.send_group_lag(now, leader, question.freeze(), out);
-        }
-    }
-
-    fn send_group_lag(&mut self, now: Now, to: BrokerId, message: Bytes, out: &mut Outputs) {
-        if to == self.config.broker {
-            self.group_lag_message(now, to, message, out);
-        } else {
-            self.local.replicas.send(to, MessageKind::GroupLag, message);
+            self.send_message(leader, MessageKind::GroupLag, question.freeze());
         }
     }
 
@@ -220,7 +212,7 @@ impl Broker {
                     }
                 }
                 for message in [starts, answer].into_iter().filter(|message| message.len() > 1) {
-                    self.send_group_lag(now, from, message.freeze(), out);
+                    self.send_message(from, MessageKind::GroupLag, message.freeze());
                 }
             }
             Ok(STARTS) => {
@@ -313,7 +305,7 @@ impl Broker {
     }
 
     /// The search within a batch is complete: answers the coordinator.
-    pub(super) fn group_lag_searched(&mut self, now: Now, question: Question, found: TimeSearched, out: &mut Outputs) {
+    pub(super) fn group_lag_searched(&mut self, question: Question, found: TimeSearched, out: &mut Outputs) {
         let (from, log_id, offset) = question;
         let Some(Look { end, .. }) = self.group_lag.reads.remove(&question) else { return };
         let mut answer = BytesMut::from(&[ANSWER][..]);
@@ -324,12 +316,12 @@ impl Broker {
             SearchEnd::Newest(..) | SearchEnd::TooFewBytes => put_answer(&mut answer, log_id, offset, end, None),
         }
         if answer.len() > 1 {
-            self.send_group_lag(now, from, answer.freeze(), out);
+            self.send_message(from, MessageKind::GroupLag, answer.freeze());
         }
     }
 
     /// The batch at a committed offset was read: answers the coordinator.
-    pub(super) fn group_lag_read(&mut self, now: Now, (from, log_id, offset): Question, data: &ReadBytes, out: &mut Outputs) {
+    pub(super) fn group_lag_read(&mut self, (from, log_id, offset): Question, data: &ReadBytes, out: &mut Outputs) {
         let Some(Look { start, end, stretch, markers }) = self.group_lag.reads.remove(&(from, log_id, offset)) else { return };
         let Some(raft) = self.local.replicas.group(log_id) else { return };
         match raft.log().finish_read(start, end, 1, stretch, data, self.config.mutant) {
@@ -341,7 +333,7 @@ impl Broker {
                     First::Wide => self.search_unread((from, log_id, offset), (start, end), run, out),
                 }
                 if answer.len() > 1 {
-                    self.send_group_lag(now, from, answer.freeze(), out);
+                    self.send_message(from, MessageKind::GroupLag, answer.freeze());
                 }
             }
             Err(damage) => self.read_is_damaged((log_id, start), data.data().len(), damage, out),
@@ -407,6 +399,11 @@ fn first_batch(run: &RecordRun, start: Offset, markers: u32) -> First {
     } else {
         First::Time(Some(header.base_timestamp))
     }
+}
+
+/// The entries of a question. Each begins with its log.
+pub(super) fn entries_for_leaders(message: &[u8]) -> Option<core::slice::Chunks<'_, u8>> {
+    Some(message.strip_prefix(&[QUESTION])?.chunks(QUESTION_BYTES))
 }
 
 fn put_answer(answer: &mut BytesMut, log_id: LogId, offset: Offset, end: Offset, time: Option<i64>) {

@@ -10,7 +10,7 @@ use crate::ids::{LogId, Offset};
 use crate::limits::{CONFIG_BYTES_MAX, CONFIG_KEYS_MAX};
 use crate::mutant::Mutant;
 use crate::output::{Output, Outputs};
-use crate::raft::{Damage, HealingNews, HealingTotals, ScrubRules};
+use crate::raft::{Damage, ScrubRules};
 use crate::time::Now;
 
 /// Milliseconds between two requests of [`Broker::warn_backups`].
@@ -23,37 +23,34 @@ const FINDING_BYTES: usize = 512;
 impl Broker {
     /// The damage that this broker knows of, by log and file.
     pub fn damage(&self) -> impl Iterator<Item = Damage> {
-        self.local.replicas.damage()
-    }
-
-    /// Counters of repairs, and the state of the scrubber.
-    pub fn healing_totals(&self) -> HealingTotals {
-        self.local.replicas.healing_totals()
-    }
-
-    /// Takes the steps of repairs and scrubs, for the operator's log.
-    pub fn take_healing_news(&mut self) -> Vec<HealingNews> {
-        self.local.replicas.take_healing_news()
+        self.held_shards().flat_map(|shard| shard.local.replicas.damage())
     }
 
     /// Sets the pace of the scrubber.
     pub fn set_scrub_rules(&mut self, rules: ScrubRules) {
-        self.local.replicas.set_scrub_rules(rules);
-        self.set_remote_scrub_rules(rules);
+        let remote = ScrubRules { bytes_per_second: self.place().part_of(rules.bytes_per_second), ..rules };
+        self.set_in_all(|shard| {
+            shard.local.replicas.set_scrub_rules(rules);
+            shard.set_remote_scrub_rules(remote);
+        });
     }
 
     /// Reads all files now, as fast as the disk allows. Returns the number of that pass.
     pub fn scrub_now(&mut self) -> u64 {
-        self.local.replicas.scrub_now()
+        let mut pass = 0;
+        self.set_in_all(|shard| pass = pass.max(shard.local.replicas.scrub_now()));
+        pass
     }
 
     /// Gives up the records of the damage that begins at this position, for good. The broker first asks the other replicas once
-    /// more. The damage then leaves [`Broker::damage`], or [`HealingNews::NotGivenUp`] says why not.
+    /// more. The damage then leaves [`Broker::damage`], or [`super::HealingNews::NotGivenUp`] says why not.
     ///
     /// # Errors
     /// Why the broker refuses, in one sentence.
     pub fn give_up(&mut self, file: FileName, position: u64) -> Result<(), &'static str> {
-        if file.log_id() == Some(LogId::CONTROLLER) {
+        if let Some(shard) = file.log_id().and_then(|log_id| self.held_owner(log_id)) {
+            shard.give_up(file, position)
+        } else if file.log_id() == Some(LogId::CONTROLLER) {
             Err("the cluster's metadata can't be given up; restore the file from a backup")
         } else if self.cluster().level() < HEALING_LEVEL {
             Err("the cluster's upgrade is not complete; run `ottla cluster finalize` first")
@@ -84,7 +81,10 @@ impl Broker {
             edits.truncate(FINDINGS_AT_ONCE);
             let changes =
                 vec![ConfigChange { target: ConfigTarget::Other(ConfigResource::AllBrokers), change: Change::Edit(edits) }];
-            self.local.controller.submit(now, ControllerRequest::AlterConfigs { changes, validate_only: false }, None);
+            self.report(super::shards::Report::Controller(Box::new(ControllerRequest::AlterConfigs {
+                changes,
+                validate_only: false,
+            })));
         }
     }
 

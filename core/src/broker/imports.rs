@@ -49,7 +49,7 @@ impl Broker {
         let view = self.local.view_of(now, reply);
         let (job, admitted) = import::decide(&view, reply.version, import);
         if job.is_settled() {
-            return reply.answer(&job.respond(&view), out);
+            return self.respond(reply, job.respond(&view), out);
         }
         let number = self.parking.park(Parked { reply, deadline, work: Work::Produce(job) });
         for AdmittedRun { log_id, part, batches } in admitted {

@@ -50,7 +50,7 @@ impl Broker {
     /// This broker created a replica of the topic, or the topic's settings changed.
     pub(super) fn note_intake(&mut self, topic: TopicId, rules: &TopicRules) {
         // A deleted topic is forgotten in the same round.
-        if let Some(topic) = self.local.controller.state().topic_by_id(topic) {
+        if let Some(topic) = self.local.controller.state().topic_by_id(topic).filter(|_| self.place().is_first()) {
             self.control.intakes.note(topic.id, &topic.name, rules);
         }
     }

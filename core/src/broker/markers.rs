@@ -90,6 +90,11 @@ impl Markers {
         self.due.first().map(|(at, _)| *at)
     }
 
+    /// Whether the next pass has something to send or to report.
+    pub(super) fn has_news(&self) -> bool {
+        !self.answers.is_empty() || !self.ended.is_empty()
+    }
+
     fn add(&mut self, now: Now, transaction: Transaction, unfinished: Unfinished) {
         let end = |of: &Unfinished| (of.producer, of.time_ms, of.coordinator_epoch);
         if self.ending.get(&transaction).is_some_and(|known| end(known) == end(&unfinished)) {
@@ -172,13 +177,13 @@ impl Broker {
         let mut messages: SortedMap<BrokerId, BytesMut> = SortedMap::new();
         for _ in 0..MARKERS_PER_ROUND_MAX {
             let Some((_, marker)) = self.markers.due.first().copied().filter(|(at, _)| *at <= now.monotonic) else { break };
-            self.send_marker(now, marker, &mut messages, out);
+            self.send_marker(now, marker, &mut messages);
         }
         for (to, answers) in core::mem::take(&mut self.markers.answers) {
-            self.local.replicas.send(to, MessageKind::Markers, answers.freeze());
+            self.send_message(to, MessageKind::Markers, answers.freeze());
         }
         for (to, markers) in messages {
-            self.local.replicas.send(to, MessageKind::Markers, markers.freeze());
+            self.send_message(to, MessageKind::Markers, markers.freeze());
         }
         for ((log_id, transactional_id), producer) in core::mem::take(&mut self.markers.ended) {
             let ask = Ask { question: Question::Ended { transactional_id, producer }, producer_id: None };
@@ -187,7 +192,7 @@ impl Broker {
         }
     }
 
-    fn send_marker(&mut self, now: Now, marker: Marker, messages: &mut SortedMap<BrokerId, BytesMut>, out: &mut Outputs) {
+    fn send_marker(&mut self, now: Now, marker: Marker, messages: &mut SortedMap<BrokerId, BytesMut>) {
         let Marker { log_id, producer, time_ms } = marker;
         let transaction = self.markers.unanswered[&marker].1.clone();
         let unfinished = &self.markers.ending[&transaction];
@@ -207,18 +212,14 @@ impl Broker {
         }
         let leader = self.local.leaders.get(log_id).and_then(|known| known.leader);
         self.markers.send_at(marker, now.monotonic.plus_ms(if leader.is_some() { REPEAT_MS } else { RETRY_MS }));
-        match leader {
-            Some(leader) if leader == self.config.broker => self.write_marker_for(now, leader, log_id, end, time_ms, out),
-            Some(leader) => {
-                let message = messages.entry(leader).or_insert_with(|| BytesMut::from(&[MARKERS][..]));
-                message.put_u64_le(log_id.0);
-                message.put_i64_le(end.producer_id);
-                message.put_i16_le(end.producer_epoch);
-                message.put_i64_le(time_ms);
-                message.put_i32_le(end.coordinator_epoch);
-                message.put_u8(u8::from(end.is_commit) * COMMIT);
-            }
-            None => {}
+        if let Some(leader) = leader {
+            let message = messages.entry(leader).or_insert_with(|| BytesMut::from(&[MARKERS][..]));
+            message.put_u64_le(log_id.0);
+            message.put_i64_le(end.producer_id);
+            message.put_i16_le(end.producer_epoch);
+            message.put_i64_le(time_ms);
+            message.put_i32_le(end.coordinator_epoch);
+            message.put_u8(u8::from(end.is_commit) * COMMIT);
         }
     }
 
@@ -232,7 +233,7 @@ impl Broker {
                     let time_ms = message.get_i64_le();
                     let (coordinator_epoch, is_commit) = (message.get_i32_le(), message.get_u8() == COMMIT);
                     let marker = EndMarker { producer_id, producer_epoch, coordinator_epoch, is_commit };
-                    if marker.producer_id >= 0 && marker.producer_epoch >= 0 {
+                    if marker.producer_id >= 0 && marker.producer_epoch >= 0 && self.owns(log_id) {
                         self.write_marker_for(now, from, log_id, marker, time_ms, out);
                     }
                 }
@@ -262,20 +263,17 @@ impl Broker {
                 let asker = Asker::Marker { from, producer_id, producer_epoch, time_ms };
                 self.write_marker(now, log_id, marker, asker, out);
             }
-            Err(error) => self.answer_marker(now, from, of, error),
+            Err(error) => self.answer_marker(from, of, error),
         }
     }
 
     /// The append of a marker ended: answers the coordinator's broker.
-    pub(super) fn marker_appended(&mut self, now: Now, from: BrokerId, marker: Marker, end: AppendEnd) {
+    pub(super) fn marker_appended(&mut self, from: BrokerId, marker: Marker, end: AppendEnd) {
         self.markers.appending.remove(&(from, marker));
-        self.answer_marker(now, from, marker, error_of(end));
+        self.answer_marker(from, marker, error_of(end));
     }
 
-    fn answer_marker(&mut self, now: Now, from: BrokerId, marker: Marker, error: ErrorCode) {
-        if from == self.config.broker {
-            return self.marker_answered(now, marker, error.code());
-        }
+    fn answer_marker(&mut self, from: BrokerId, marker: Marker, error: ErrorCode) {
         let answers = self.markers.answers.entry(from).or_insert_with(|| BytesMut::from(&[ANSWERS][..]));
         answers.put_u64_le(marker.log_id.0);
         answers.put_i64_le(marker.producer.id);
@@ -296,6 +294,11 @@ impl Broker {
             self.markers.send_at(marker, now.monotonic.plus_ms(RETRY_MS));
         }
     }
+}
+
+/// The entries of a message with markers. Each begins with its log.
+pub(super) fn entries_for_leaders(message: &[u8]) -> Option<core::slice::Chunks<'_, u8>> {
+    Some(message.strip_prefix(&[MARKERS])?.chunks(MARKER_BYTES))
 }
 
 /// Whether a marker is in the log.

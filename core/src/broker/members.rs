@@ -62,10 +62,7 @@ impl Broker {
             if goes_on { replicas.leave(log_id, out) } else { replicas.remove(log_id, out) }
         };
         self.stop_serving(now, log_id, end, out);
-        // The replica's own term may be above the leader's, and would hide its news.
-        if self.local.leaders.get(log_id).is_some_and(|known| known.leader.is_none_or(|leader| leader == self.config.broker)) {
-            self.local.leaders.remove(log_id);
-        }
+        self.sighted(log_id, super::leader_news::Sighting::Removed);
     }
 
     /// Answers all that wait for a replica, which `end` takes out of raft.

@@ -159,7 +159,7 @@ impl Broker {
             brokers_fenced: cluster.brokers().count() - brokers_active,
             producers: local.partitions.iter().map(|partition| partition.producers().committed().iter().count()).sum(),
             traffic: local.partitions.traffic(),
-            sleeps: self.sleeps(),
+            sleeps: local.replicas.sleeps(),
             elections_won: self.elections_won,
             leader_changes: self.leader_changes,
             compactions: self.compactions.totals,
@@ -175,6 +175,7 @@ impl Broker {
         for topic in cluster.topics() {
             self.look_at(now, topic, listed_max, &mut metrics);
         }
+        self.add_figures(now, |other| metrics.add(&other.broker, listed_max));
         (metrics.groups, metrics.groups_left_out) = self.group_metrics(now, listed_max);
         let runtime = &self.control.coordinators.groups.runtime;
         for kind in runtime.logs().filter_map(|log_id| runtime.state(log_id)).flat_map(|groups| groups.types_and_states()) {
@@ -218,6 +219,45 @@ impl Broker {
         } else {
             metrics.topics_left_out += 1;
         }
+    }
+}
+
+impl BrokerMetrics {
+    /// Adds the replicas of another shard.
+    fn add(&mut self, other: &BrokerMetrics, listed_max: usize) {
+        self.replicas_offline += other.replicas_offline;
+        self.replicas += other.replicas;
+        self.leaders += other.leaders;
+        self.under_replicated += other.under_replicated;
+        self.under_min_in_sync += other.under_min_in_sync;
+        self.at_min_in_sync += other.at_min_in_sync;
+        self.late_transactions += other.late_transactions;
+        self.producers += other.producers;
+        self.elections_won += other.elections_won;
+        self.sleeps += other.sleeps;
+        self.leader_changes += other.leader_changes;
+        self.requests_parked += other.requests_parked;
+        self.peer_messages_dropped += other.peer_messages_dropped;
+        self.damage.replicas_lost += other.damage.replicas_lost;
+        self.damage.replicas_offline += other.damage.replicas_offline;
+        self.shares.delivered += other.shares.delivered;
+        self.shares.accepted += other.shares.accepted;
+        self.shares.released += other.shares.released;
+        self.shares.rejected += other.shares.rejected;
+        self.shares.renewed += other.shares.renewed;
+        self.shares.expired_locks += other.shares.expired_locks;
+        self.traffic.add(other.traffic);
+        self.compactions.add(other.compactions);
+        self.partitions.extend_from_slice(&other.partitions);
+        self.partitions.sort_by(|one, two| (&one.topic, one.partition).cmp(&(&two.topic, two.partition)));
+        self.partitions_left_out += other.partitions_left_out + self.partitions.len().saturating_sub(listed_max);
+        self.partitions.truncate(listed_max);
+        self.topics.extend_from_slice(&other.topics);
+        self.topics.sort_by(|one, two| one.topic.cmp(&two.topic));
+        self.topics.dedup_by(|next, first| (next.topic == first.topic).then(|| first.traffic.add(next.traffic)).is_some());
+        // The shards may have left out the same topics.
+        self.topics_left_out = self.topics_left_out.max(other.topics_left_out) + self.topics.len().saturating_sub(listed_max);
+        self.topics.truncate(listed_max);
     }
 }
 

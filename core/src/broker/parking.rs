@@ -97,6 +97,15 @@ impl<Work> Parking<Work> {
         }
     }
 
+    /// Gives a request a new deadline.
+    pub fn set_deadline(&mut self, number: u64, deadline: Instant) {
+        self.clear_deadline(number);
+        if let Some(parked) = self.slots.get_mut(&number) {
+            parked.deadline = Some(deadline);
+            self.deadlines.insert((deadline, number));
+        }
+    }
+
     /// The first request whose deadline is over at `now`.
     #[must_use]
     pub fn expired(&self, now: Instant) -> Option<u64> {

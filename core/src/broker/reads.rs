@@ -18,6 +18,12 @@ use crate::protocol::messages::list_offsets::ListOffsetsRequest;
 use crate::sorted::SortedSet;
 use crate::time::Now;
 
+impl super::Parking<Work> {
+    pub(super) fn fetch_job(&mut self, number: u64) -> Option<&mut FetchJob> {
+        if let Work::Fetch(job) = &mut self.get_mut(number)?.work { Some(job) } else { None }
+    }
+}
+
 impl Broker {
     pub(super) fn fetch(&mut self, now: Now, reply: ReplyTo, request: FetchRequest, out: &mut Outputs) {
         let metadata = self.local.replicas.group(LogId::CONTROLLER).map(|raft| raft.log().settled());
@@ -38,6 +44,13 @@ impl Broker {
         let mut job = FetchJob::new(&view, reply.version, request, session);
         let session_id = job.session.going();
         job.has_resting = self.control.sessions.has_resting(session_id);
+        if self.is_hub() {
+            job.spread.wait = Some((now.monotonic, wait_ms));
+            let number = self.parking.park(Parked { reply, deadline: None, work: Work::Fetch(Box::new(job)) });
+            self.control.sessions.wait(session_id, number);
+            self.watch(number);
+            return self.go_on_fetching(now, number, patience, out);
+        }
         let reads = job.evaluate(&view, patience);
         if job.is_ready() {
             return self.answer_fetch(now, reply, job, out);
@@ -55,7 +68,7 @@ impl Broker {
     }
 
     /// A parked fetch waits for news of its partitions.
-    fn watch(&mut self, number: u64) {
+    pub(super) fn watch(&mut self, number: u64) {
         let Some(Parked { work: Work::Fetch(job), .. }) = self.parking.get(number) else { return };
         for log_id in job.logs() {
             if let Some(partition) = self.local.partitions.get_mut(log_id) {
@@ -81,6 +94,9 @@ impl Broker {
 
     /// Brings a log back into the requests of the fetch sessions in which it rests.
     pub(super) fn stir_sessions(&mut self, log_id: LogId) {
+        if self.ties.watched.remove(&log_id) && !self.config.mutant.is(Mutant::ShardStirsNobody) {
+            self.report(super::shards::Report::Stirred(log_id));
+        }
         if self.control.sessions.rests(log_id) && !self.config.mutant.is(Mutant::SessionMissesCommit) {
             self.control.sessions.stir(log_id, |number| _ = self.woken.insert(number));
         }
@@ -97,29 +113,35 @@ impl Broker {
     }
 
     /// Looks at a request that watches partitions. If the answer of a fetch is due, reads the records and answers.
-    pub(super) fn look_again(&mut self, now: Now, number: u64, mut patience: Patience, out: &mut Outputs) {
-        let Some(Parked { work: Work::Fetch(job), reply, .. }) = self.parking.get_mut(number) else {
-            return self.look_at_commits(now, number, patience, out);
-        };
-        if job.is_due() {
-            return;
+    pub(super) fn look_again(&mut self, now: Now, number: u64, patience: Patience, out: &mut Outputs) {
+        match self.parking.fetch_job(number).map(|job| job.is_due()) {
+            None => return self.look_at_commits(now, number, patience, out),
+            Some(true) => return,
+            Some(false) if self.is_hub() => return self.go_on_fetching(now, number, patience, out),
+            Some(false) => {}
         }
-        let stirred = self.control.sessions.take_stirred(&job.session, number);
-        let has_grown = !stirred.is_empty();
-        if has_grown {
-            let known = job.logs().count() + stirred.iter().map(|topic| topic.partitions.len()).sum::<usize>();
-            job.add(&self.local.view_of(now, *reply), stirred);
-            // The consumer should hear at once that a topic or its right is gone.
-            if job.logs().count() < known {
-                patience = Patience::Over;
-            }
+        let grown = self.add_stirred(now, number);
+        let patience = grown.filter(|it| *it == Patience::Over).unwrap_or(patience);
+        match self.parking.fetch_job(number).and_then(|job| job.evaluate(&self.local.view(now), patience)) {
+            Some(reads) => self.read_for_fetch(now, number, reads, out),
+            None if grown.is_some() => self.watch(number),
+            None => {}
         }
-        let Some(reads) = job.evaluate(&self.local.view(now), patience) else {
-            if has_grown {
-                self.watch(number);
-            }
-            return;
-        };
+    }
+
+    /// Adds the partitions that have stopped resting in a fetch's session. If there are any, returns whether it may wait on.
+    pub(super) fn add_stirred(&mut self, now: Now, number: u64) -> Option<Patience> {
+        let Parked { work: Work::Fetch(job), reply, .. } = self.parking.get_mut(number)? else { return None };
+        let stirred = Some(self.control.sessions.take_stirred(&job.session, number)).filter(|stirred| !stirred.is_empty())?;
+        let known = job.logs().count() + stirred.iter().map(|topic| topic.partitions.len()).sum::<usize>();
+        job.add(&self.local.view_of(now, *reply), stirred);
+        // The consumer should hear at once that a topic or its right is gone.
+        Some(if job.logs().count() < known { Patience::Over } else { Patience::Left })
+    }
+
+    /// A parked fetch has become due.
+    pub(super) fn read_for_fetch(&mut self, now: Now, number: u64, reads: Vec<(usize, DiskRead)>, out: &mut Outputs) {
+        let Some(job) = self.parking.fetch_job(number) else { return };
         for log_id in job.logs() {
             if let Some(partition) = self.local.partitions.get_mut(log_id) {
                 partition.fetchers.remove(&number);
@@ -136,14 +158,15 @@ impl Broker {
             return;
         }
         if let Some(Parked { reply, work: Work::Fetch(job), .. }) = self.parking.take(number) {
-            self.answer_fetch(now, reply, *job, out);
+            self.unwatch_elsewhere(number, &job);
+            if reply.is_part() { self.answer_look(now, reply, *job) } else { self.answer_fetch(now, reply, *job, out) }
         }
     }
 
     fn answer_fetch(&mut self, now: Now, reply: ReplyTo, job: FetchJob, out: &mut Outputs) {
         for (log_id, bytes_out) in job.traffic() {
             self.charge_fetched(now, reply.connection, bytes_out);
-            self.local.partitions.count(log_id, Traffic { bytes_out, fetch_requests: 1, ..Traffic::default() });
+            self.count_fetched(log_id, Traffic { bytes_out, fetch_requests: 1, ..Traffic::default() });
         }
         let idle = job.idle(&self.local.view(now));
         let (whole, session) = job.respond(&self.local.view_by(now, reply.listener));
@@ -164,7 +187,7 @@ impl Broker {
         let mut job = ListOffsetsJob::new(&view, reply.version, request, late);
         let step = job.advance(&view);
         if step.is_none() && !job.awaits_object() {
-            return reply.answer(&job.respond(), out);
+            return self.respond(reply, job.respond(), out);
         }
         let number = self.parking.park(Parked { reply, deadline: None, work: Work::ListOffsets(job) });
         self.go_on_looking(now, number, step, out);
@@ -185,7 +208,7 @@ impl Broker {
         } else if matches!(self.parking.get(number), Some(Parked { work: Work::ListOffsets(job), .. }) if job.awaits_object()) {
             self.await_object(now, number);
         } else if let Some(Parked { reply, work: Work::ListOffsets(job), .. }) = self.parking.take(number) {
-            reply.answer(&job.respond(), out);
+            self.respond(reply, job.respond(), out);
         }
     }
 

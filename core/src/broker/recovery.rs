@@ -9,6 +9,7 @@ use super::events::controller_segment_bytes;
 use super::intakes::IntakeNews;
 use super::local::Local;
 use super::retention::first_look;
+use super::shards::{Hub, Owners, Shard, Ties};
 use super::stopping::Stopping;
 use super::{Broker, BrokerConfig};
 use crate::api::fetch_session::FetchSessions;
@@ -17,12 +18,12 @@ use crate::controller::{ClusterState, Controller, ControllerConfig, RecoveredSta
 use crate::disk::Inventory;
 use crate::error::Fatal;
 use crate::ids::LogId;
-use crate::limits::{FETCH_BYTES_MAX, PRODUCERS_PER_PARTITION_MAX};
+use crate::limits::{FETCH_BYTES_MAX, PRODUCERS_PER_PARTITION_MAX, SHARDS_MAX};
 use crate::log::{ControllerRecord, ProducerRules};
 use crate::mutant::Mutant;
 use crate::output::Outputs;
 use crate::partition::Partitions;
-use crate::raft::{RecoveryStep, ReplicasConfig, ReplicasRecovery};
+use crate::raft::{RecoveryStep, Replicas, ReplicasConfig, ReplicasRecovery};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::time::Now;
 use crate::tracked::Tracked;
@@ -44,6 +45,7 @@ pub struct Recovery {
     snapshot_bytes: usize,
     /// The snapshot is not readable.
     fault: Option<Fatal>,
+    shards: u8,
 }
 
 impl Recovery {
@@ -68,7 +70,23 @@ impl Recovery {
             mutant: config.mutant,
         };
         let replicas = ReplicasRecovery::new(replicas, inventory);
-        Recovery { config, settings, replicas, cluster: RecoveredState::default(), snapshot_bytes: 0, fault: None }
+        Recovery { config, settings, replicas, cluster: RecoveredState::default(), snapshot_bytes: 0, fault: None, shards: 1 }
+    }
+
+    /// Divides the broker's partitions among so many shards, from 1 to [`SHARDS_MAX`]. The host then has to run the others: see
+    /// [`Broker::take_shards`].
+    #[must_use]
+    pub fn with_shards(self, count: usize) -> Recovery {
+        Recovery { shards: u8::try_from(count.clamp(1, SHARDS_MAX)).expect("the bound is small"), ..self }
+    }
+
+    fn owners(&self) -> Owners {
+        let mut owners = Owners::new(self.shards);
+        for (log_id, label) in self.replicas.known_logs() {
+            let first = self.cluster.state().place_of(log_id).and_then(|(.., partition)| partition.replicas.first());
+            owners.assign(log_id, label, first == Some(&self.config.broker));
+        }
+        owners
     }
 
     /// What to do next.
@@ -105,7 +123,37 @@ impl Recovery {
     /// on a repair waits for it.
     #[must_use]
     pub fn finish(self, now: Now, out: &mut Outputs) -> Broker {
-        let mut replicas = self.replicas.finish(now, out);
+        let mut tables: Vec<Owners> = (0..self.shards).map(|_| self.owners()).collect();
+        let mut outs: Vec<Outputs> = (0..self.shards).map(|_| Outputs::default()).collect();
+        let mut engines = self.replicas.finish_in_shards(now, &|log_id| tables[0].of(log_id), &mut outs);
+        let partitions = engines.iter().flat_map(Replicas::groups).filter(|raft| raft.id() != LogId::CONTROLLER);
+        let epochs: Vec<_> = partitions.map(|raft| raft.term().leader_epoch()).collect();
+        let found =
+            Found { config: self.config, settings: self.settings, cluster: self.cluster, snapshot_bytes: self.snapshot_bytes };
+        let others = engines.drain(1..).zip(tables.drain(1..)).zip(outs.drain(1..));
+        let start = |((replicas, owners), mut out)| {
+            Shard::new(found.clone().into_shard(now, replicas, owners, Hub::default(), &mut out), out)
+        };
+        let hub = Hub::new(others.map(start).collect());
+        outs[0].drain().for_each(|output| out.push(output));
+        let mut broker = found.into_shard(now, engines.remove(0), tables.remove(0), hub, out);
+        epochs.into_iter().for_each(|epoch| broker.local.controller.leader_epoch_seen(epoch));
+        broker
+    }
+}
+
+/// All that the shards of a new broker have in common.
+#[derive(Clone)]
+struct Found {
+    config: BrokerConfig,
+    settings: BrokerSettings,
+    cluster: RecoveredState,
+    snapshot_bytes: usize,
+}
+
+impl Found {
+    fn into_shard(self, now: Now, mut replicas: Replicas, owners: Owners, hub: Hub, out: &mut Outputs) -> Broker {
+        let place = replicas.shard();
         replicas.set_segment_bytes(LogId::CONTROLLER, controller_segment_bytes(&self.config.raft, self.snapshot_bytes));
         let compactions = super::compaction::Compactions::new(&self.settings, now);
         let retention_at = first_look(&self.settings, now);
@@ -122,10 +170,7 @@ impl Recovery {
                 .map_or_else(|| self.config.voters.clone(), |it| it.voters().collect()),
             mutant: self.config.mutant,
         };
-        let mut controller = Controller::new(now, controller);
-        for partition in replicas.groups().filter(|raft| raft.id() != LogId::CONTROLLER) {
-            controller.leader_epoch_seen(partition.term().leader_epoch());
-        }
+        let controller = Controller::new(now, controller);
         let mut broker = Broker {
             local: Local {
                 broker: self.config.broker,
@@ -155,7 +200,9 @@ impl Recovery {
                     .chain([crate::api::CONTROLLER_LISTENER.to_owned()])
                     .collect(),
             },
+            ties: Ties { owners, ..Ties::default() },
             control: super::Control {
+                hub,
                 first_leaders: Tracked::default(),
                 sessions: Tracked::new(FetchSessions::new(
                     self.settings.number(SESSION_SLOTS).and_then(|slots| usize::try_from(slots).ok()).unwrap_or(0),
@@ -180,7 +227,7 @@ impl Recovery {
             group_lag: Default::default(),
             markers: Default::default(),
             sharing: Default::default(),
-            verification: Default::default(),
+            verification: Tracked::new(super::Verification::of_shard(place.number)),
             tiering: super::tiering::Tiering::new(&self.settings),
             config: self.config,
             settings: self.settings,

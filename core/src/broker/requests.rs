@@ -5,6 +5,7 @@ use super::Broker;
 use super::commit_wait::AboutEnds;
 use super::markers::error_of;
 use super::parking::Parked;
+use super::shards::{Checked, Part, Report};
 use super::told::Told;
 use super::verification::Writes;
 use super::work::Work;
@@ -13,6 +14,7 @@ use crate::api::damage::DamageOrder;
 use crate::api::delete_records::DeleteRecordsJob;
 use crate::api::fetch::Patience;
 use crate::api::import_fence;
+use crate::api::parts::Answer;
 use crate::api::produce::{self, ProduceJob};
 use crate::api::txn_offset_commit;
 use crate::api::verification::{Claim, refused_batch};
@@ -22,7 +24,7 @@ use crate::controller::ControllerResponse;
 use crate::coordinator::Caller;
 use crate::coordinator::group::Client;
 use crate::ids::{ConnectionId, LogId, Offset, RequestNumber};
-use crate::output::{Output, Outputs};
+use crate::output::Outputs;
 use crate::partition::{Acks, Asker, Traffic};
 use crate::protocol::ErrorCode;
 use crate::protocol::messages::produce::ProduceRequest;
@@ -44,6 +46,7 @@ impl Broker {
     ) {
         let throttle_ms = self.throttle(now, connection, &request, out);
         let ClientRequest { header, listener, address, identity, folders, bytes, mut ask } = request;
+        let for_shards = identity.as_ref().filter(|_| self.is_hub()).cloned();
         self.local.gate.meet(connection, identity, address);
         let (version, correlation_id) = (header.api_version, header.correlation_id);
         let reply = ReplyTo { connection, number, api: header.api_key, throttle_ms, version, correlation_id, listener };
@@ -56,12 +59,24 @@ impl Broker {
         if self.config.security.has_authorizer && !self.authorize(now, reply, &mut ask, bytes, out) {
             return;
         }
+        let request = Checked { reply, client_id: header.client_id, identity: for_shards, address, folders, ask };
+        if self.is_hub() { self.deal_request(now, request, bytes, out) } else { self.decide(now, request, out) }
+    }
+
+    /// The rest of that, in the shard that has the request's partitions.
+    pub(super) fn decide(
+        &mut self,
+        now: Now,
+        Checked { reply, client_id, address, folders, ask, .. }: Checked,
+        out: &mut Outputs,
+    ) {
+        let (version, is_controller) = (reply.version, usize::from(reply.listener.0) == self.config.listeners.len());
         match ask {
             Ask::Produce { request, batches } if request.transactional_id.is_some() => {
-                self.produce_in_transaction(now, reply, header.client_id, request, batches, out);
+                self.produce_in_transaction(now, reply, client_id, request, batches, out);
             }
             Ask::Produce { request, batches } => {
-                self.produce(now, reply, header.client_id.as_deref(), request, batches, &SortedMap::new(), out);
+                self.produce(now, reply, client_id.as_deref(), request, batches, &SortedMap::new(), out);
             }
             Ask::Import(import) => self.import(now, reply, *import, out),
             Ask::Fetch(request) => self.fetch(now, reply, request, out),
@@ -76,15 +91,15 @@ impl Broker {
             Ask::ApiVersions(request) => api_versions::answer(&request, self.cluster().level(), is_controller, reply, out),
             Ask::FindCoordinator(request) => self.find_coordinator(now, reply, &request, out),
             Ask::DeleteRecords(request) => {
-                match import_fence::check_client(&self.local.view_of(now, reply), header.client_id.as_deref()) {
+                match import_fence::check_client(&self.local.view_of(now, reply), client_id.as_deref()) {
                     Ok(()) => self.after_commits(now, reply, AboutEnds::DeleteRecords(request), out),
-                    Err(error) => reply.answer(&DeleteRecordsJob::refused(request, error).respond(), out),
+                    Err(error) => self.respond(reply, DeleteRecordsJob::refused(request, error).respond(), out),
                 }
             }
             Ask::ElectLeaders(request) => self.elect_leaders(now, reply, &request, out),
             Ask::AlterReplicaLogDirs(request) => self.move_replicas(now, reply, &request, &folders, out),
             Ask::AtOnce(AtOnce::DescribeConfigs(request)) if let Some(order) = DamageOrder::of(&request) => {
-                reply.answer(&self.answer_damage_order(now, reply, &order, &folders), out);
+                self.answer_damage_order(now, reply, &order, &folders, out);
             }
             Ask::AtOnce(AtOnce::DescribeConfigs(request)) if let Some(order) = BackupOrder::of(&request) => {
                 reply.answer(&self.answer_backup_order(now, reply, order), out);
@@ -92,9 +107,13 @@ impl Broker {
             Ask::AtOnce(AtOnce::DescribeConfigs(request)) if super::open_controllers::is_asked(&request) => {
                 reply.answer(&self.answer_open_controllers(now, reply), out);
             }
+            Ask::AtOnce(request) if reply.is_part() => {
+                let answer = Answer::at_once(&View { folders: &folders, ..self.local.view_for(now, reply) }, &request);
+                self.report(Report::Part(reply, Part::Answer(answer)));
+            }
             Ask::AtOnce(request) => request.answer(&View { folders: &folders, ..self.local.view_for(now, reply) }, reply, out),
             Ask::Controller(job) => {
-                match import_fence::check_admin(&self.local.view_of(now, reply), header.client_id.as_deref(), &job) {
+                match import_fence::check_admin(&self.local.view_of(now, reply), client_id.as_deref(), &job) {
                     Ok(()) => self.ask_controller(now, reply, address, job, out),
                     Err(error) => job.respond(&self.local.view_for(now, reply), ControllerResponse::Failed(error), reply, out),
                 }
@@ -107,8 +126,7 @@ impl Broker {
                 reply.answer(&crate::api::end_txn::paused(), out);
             }
             Ask::Coordinators(job) => {
-                let client =
-                    Client { version, id: header.client_id, address, requester: self.local.view_of(now, reply).requester() };
+                let client = Client { version, id: client_id, address, requester: self.local.view_of(now, reply).requester() };
                 if let CoordinatorJob::TxnOffsetCommit(request) = &*job {
                     let claim = Claim::of_offsets(&self.local.view_for(now, reply), request);
                     self.write_in_transaction(now, reply, Writes::Offsets { client, job }, claim, out);
@@ -178,17 +196,10 @@ impl Broker {
     }
 
     fn answer_produce(&mut self, now: Now, reply: ReplyTo, job: ProduceJob, out: &mut Outputs) {
-        match job.acks {
-            Acks::None if job.has_error() => {
-                out.push(Output::Close {
-                    connection: reply.connection,
-                    number: reply.number,
-                    reason: "a produce request with acks=0 failed",
-                });
-            }
-            Acks::None => reply.skip(out),
-            Acks::Leader | Acks::All => reply.answer(&job.respond(&self.local.view_by(now, reply.listener)), out),
+        if job.acks == Acks::None && !reply.is_part() {
+            return produce::end_silently(reply, job.has_error(), out);
         }
+        self.respond(reply, job.respond(&self.local.view_by(now, reply.listener)), out);
     }
 
     /// Writes markers for an administrator, and answers when they are committed.
@@ -206,7 +217,7 @@ impl Broker {
             && job.is_settled()
             && let Some(Parked { reply, work: Work::WriteMarkers(job), .. }) = self.parking.take(number)
         {
-            reply.answer(&job.respond(), out);
+            self.respond(reply, job.respond(), out);
         }
     }
 
@@ -314,6 +325,7 @@ impl Broker {
             match parked.work {
                 Work::Fetch(job) => {
                     self.unwatch(number, &job);
+                    self.unwatch_elsewhere(number, &job);
                     self.woken.remove(&number);
                 }
                 Work::Share(mut job) => self.end_share_job(number, &mut job, None),

@@ -85,7 +85,7 @@ impl Broker {
         let timeout_ms = u64::try_from(request.timeout_ms).unwrap_or(0);
         let (job, starts) = DeleteRecordsJob::new(&self.local.view_of(now, reply), request, late);
         if job.is_settled() {
-            reply.answer(&job.respond(), out);
+            self.respond(reply, job.respond(), out);
             return;
         }
         let deadline = Some(now.monotonic.plus_ms(timeout_ms));
@@ -111,7 +111,7 @@ impl Broker {
     pub(super) fn answer_deletion(&mut self, number: u64, out: &mut Outputs) {
         self.deleting.remove(&number);
         if let Some(Parked { reply, work: Work::DeleteRecords(job), .. }) = self.parking.take(number) {
-            reply.answer(&job.respond(), out);
+            self.respond(reply, job.respond(), out);
         }
     }
 }

@@ -33,6 +33,10 @@ pub(crate) struct Rig {
     pub(crate) broker: Broker,
     /// The settings with which the broker starts next time.
     pub(crate) raft: RaftSettings,
+    /// For the next start.
+    pub(crate) shards: usize,
+    /// The rig keeps the work of this shard back.
+    pub(crate) hung: (u8, Vec<super::ToShard>),
     pub(crate) now: Now,
     files: SortedMap<FileName, Vec<u8>>,
     logs: SortedSet<LogId>,
@@ -103,15 +107,21 @@ impl Rig {
     }
 
     fn start(config: BrokerConfig) -> Rig {
+        Rig::in_shards(config, 1)
+    }
+
+    pub(crate) fn in_shards(config: BrokerConfig, shards: usize) -> Rig {
         let (now, raft) = (Now { monotonic: Instant(1_000_000), wall: WallTime(START_MS) }, config.raft);
         let mut out = Outputs::default();
-        let mut recovery = Recovery::new(config, Inventory::default());
+        let mut recovery = Recovery::new(config, Inventory::default()).with_shards(shards);
         assert_eq!(recovery.poll(), RecoveryStep::Done, "an empty disk needs no reads");
         let broker = recovery.finish(now, &mut out);
         let mut rig = Rig {
             broker,
             raft,
             now,
+            shards,
+            hung: (0, Vec::new()),
             files: SortedMap::new(),
             logs: SortedSet::new(),
             fsync_stalls: false,
@@ -161,7 +171,7 @@ impl Rig {
             files: rig.files.iter().map(|(name, data)| (*name, data.len() as u64)).collect(),
             ..Inventory::default()
         };
-        let mut recovery = Recovery::new(config(&[], rig.raft), inventory);
+        let mut recovery = Recovery::new(config(&[], rig.raft), inventory).with_shards(rig.shards);
         loop {
             match recovery.poll() {
                 RecoveryStep::Read { file, position, length, is_from_disk: _ } => {
@@ -196,7 +206,10 @@ impl Rig {
             self.advance(20);
             let view = self.broker.local.view(self.now);
             if let Some(topic) = view.cluster.topic(name)
-                && topic.partitions.iter().all(|p| view.replicas.group(p.log_id).is_some_and(|raft| raft.is_serving()))
+                && topic
+                    .partitions
+                    .iter()
+                    .all(|p| self.broker.holder(p.log_id).local.replicas.group(p.log_id).is_some_and(|raft| raft.is_serving()))
             {
                 return topic.id;
             }
@@ -233,7 +246,10 @@ impl Rig {
         let EndMarker { producer_id, producer_epoch, .. } = marker;
         let asker = Asker::Marker { from: BrokerId(1), producer_id, producer_epoch, time_ms: self.now.wall.0 + self.markers };
         self.markers += 1;
-        self.broker.write_marker(self.now, log_id, marker, asker, &mut out);
+        match self.broker.held_owner(log_id) {
+            Some(shard) => shard.write_marker(self.now, log_id, marker, asker, &mut out),
+            None => self.broker.write_marker(self.now, log_id, marker, asker, &mut out),
+        }
         self.perform(out);
     }
 
@@ -273,7 +289,7 @@ impl Rig {
     pub(crate) fn epoch(&self, topic: &str) -> i32 {
         let view = self.broker.local.view(self.now);
         let log_id = view.cluster.topic(topic).expect("it was made").partitions[0].log_id;
-        view.replicas.group(log_id).expect("it has a replica").term().leader_epoch().0
+        self.broker.holder(log_id).local.replicas.group(log_id).expect("it has a replica").term().leader_epoch().0
     }
 
     /// The client goes away.
@@ -298,7 +314,7 @@ impl Rig {
                 return self.perform(out);
             }
             // Most ticks do nothing, and the check of the invariants costs several times as much.
-            self.broker.end_round(self.now, &mut out);
+            self.end_rounds(&mut out);
             if !out.is_empty() {
                 self.perform(out);
             }
@@ -377,6 +393,24 @@ impl Rig {
         self.perform(out);
     }
 
+    /// Runs rounds of all shards until they have nothing to tell each other.
+    fn end_rounds(&mut self, out: &mut Outputs) {
+        loop {
+            self.broker.end_round(self.now, out);
+            let (hung, waiting) = &mut self.hung;
+            waiting.extend(self.broker.take_for_shards());
+            for work in waiting.extract_if(.., |work| work.shard != *hung) {
+                self.broker.shards_mut()[usize::from(work.shard) - 1].step(self.now, work);
+            }
+            let running = self.broker.shards_mut().iter_mut().filter(|shard| shard.number() != *hung);
+            let results: Vec<_> = running.filter_map(|shard| shard.end_round(self.now)).collect();
+            if results.is_empty() {
+                return;
+            }
+            results.into_iter().for_each(|results| self.broker.take_from_shard(self.now, results, out));
+        }
+    }
+
     fn at(&mut self, monotonic: Instant) {
         let passed_us = monotonic.since_us(self.now.monotonic);
         self.now.monotonic = monotonic;
@@ -386,7 +420,7 @@ impl Rig {
     /// Does all that these outputs ask for.
     pub(crate) fn perform(&mut self, mut out: Outputs) {
         loop {
-            self.broker.end_round(self.now, &mut out);
+            self.end_rounds(&mut out);
             check_invariants(&self.broker);
             let mut dones: VecDeque<DiskDone> = VecDeque::new();
             let mut computed = Vec::new();
@@ -506,7 +540,7 @@ impl Rig {
     }
 }
 
-fn config(settings: &[(&str, &str)], raft: RaftSettings) -> BrokerConfig {
+pub(crate) fn config(settings: &[(&str, &str)], raft: RaftSettings) -> BrokerConfig {
     BrokerConfig {
         cluster_id: "rigrigrigrigrigrigrigr".to_owned(),
         broker: BrokerId(1),

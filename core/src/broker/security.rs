@@ -7,7 +7,7 @@
 use super::Broker;
 use crate::controller::{ACCESS_LEVEL, AccessChange, ControllerRequest};
 use crate::output::{Output, Outputs};
-use crate::security::AuditEvents;
+
 use crate::security::{AccessEdit, Authorizer, ConnectionRates, Logins, SecurityNews};
 use crate::time::{Instant, Now};
 use std::sync::Arc;
@@ -25,15 +25,11 @@ pub(super) struct SecurityTold {
 }
 
 impl Broker {
-    /// Takes out the events for the audit log.
-    pub fn take_audit(&mut self, now: Now) -> AuditEvents {
-        self.local.gate.take_audit(now.monotonic)
-    }
-
     /// Names the users of PLAIN. Only the host has their passwords.
     #[doc(hidden)]
     pub fn set_plain_users(&mut self, names: impl IntoIterator<Item = String>) {
-        self.local.gate.plain_users = names.into_iter().collect();
+        let names: crate::sorted::SortedSet<String> = names.into_iter().collect();
+        self.set_in_all(|shard| shard.local.gate.plain_users.clone_from(&names));
     }
 
     /// The revision of the ACLs; `None` until the broker has registered, because its ACLs may be out of date until then.

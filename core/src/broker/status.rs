@@ -43,6 +43,21 @@ pub struct RefusedTopic {
     pub message: String,
 }
 
+impl Status {
+    /// Adds the replicas of another shard.
+    fn add(&mut self, other: &Status) {
+        self.elections_won += other.elections_won;
+        self.leader_changes += other.leader_changes;
+        self.recalling.asking += other.recalling.asking;
+        self.recalling.below += other.recalling.below;
+        self.recalling.recalled += other.recalling.recalled;
+        self.recalling.lost += other.recalling.lost;
+        self.recalling.has_past |= other.recalling.has_past;
+        self.recalling.waits_for = self.recalling.waits_for.or(other.recalling.waits_for);
+        self.compactions.add(other.compactions);
+    }
+}
+
 impl Broker {
     /// Takes the sentences about members and moves.
     pub fn take_notices(&mut self) -> super::Notices {
@@ -52,14 +67,14 @@ impl Broker {
     /// How many differences between replicas this broker has seen since its start.
     #[doc(hidden)]
     pub fn differences_seen(&self) -> u64 {
-        self.local.replicas.differences_seen()
+        self.held_shards().map(|shard| shard.local.replicas.differences_seen()).sum()
     }
 
     /// The status at the end of a round.
     #[must_use]
     pub fn status(&self) -> Status {
         let local = &self.local;
-        Status {
+        let mut status = Status {
             is_registered: local.controller.is_registered(),
             is_fenced: local.controller.state().broker(self.config.broker).is_some_and(|broker| broker.is_fenced),
             is_controller: local.replicas.group(LogId::CONTROLLER).is_some_and(RaftGroup::is_serving),
@@ -69,7 +84,9 @@ impl Broker {
             broker_changes: self.control.broker_changes,
             compactions: self.compactions.totals,
             recalling: local.replicas.recalling(),
-        }
+        };
+        self.standings().for_each(|other| status.add(&other.status));
+        status
     }
 
     /// Takes the last topic that the controller refused since this was called before. Clients ask again every second or so.

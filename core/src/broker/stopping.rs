@@ -22,6 +22,8 @@ use crate::time::{Instant, Now};
 const RETRY_MS: u64 = 1_000;
 /// So many milliseconds before the end, the broker asks to be fenced although it still has leaderships.
 const FENCE_MS: u64 = 1_500;
+/// The same for the last records of the other shards.
+const MARK_MS: u64 = 300;
 
 /// The state of a stop.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -48,9 +50,15 @@ pub(super) struct Progress {
     repeat: Instant,
     /// Whether the broker has asked to be fenced.
     wants_fence: bool,
+    /// In the other shards: whether no log needs the broker any more.
+    may_stop: bool,
 }
 
 impl Stopping {
+    pub(super) fn may_stop(self) -> bool {
+        matches!(self, Stopping::Done | Stopping::Begun(Progress { may_stop: true, .. }))
+    }
+
     pub(super) fn deadline(self) -> Option<Instant> {
         match self {
             Stopping::Begun(Progress { end, retry, repeat, .. }) => Some(end.min(retry).min(repeat)),
@@ -64,9 +72,11 @@ impl Broker {
     pub(super) fn stop(&mut self, now: Now, out: &mut Outputs) {
         if self.stopping == Stopping::No {
             let [end, retry, repeat] = [STOP_MS_MAX, RETRY_MS, REPEAT_MS].map(|ms| now.monotonic.plus_ms(ms));
-            self.stopping = Stopping::Begun(Progress { end, retry, attempts: 1, repeat, wants_fence: false });
+            self.stopping = Stopping::Begun(Progress { end, retry, attempts: 1, repeat, wants_fence: false, may_stop: false });
             self.refuse_held(out);
-            self.say_farewell(now, false);
+            if self.place().is_first() {
+                self.say_farewell(now, false);
+            }
             self.hand_over(now, 0);
         }
     }
@@ -79,16 +89,18 @@ impl Broker {
     /// Takes the stop a step further. Ends it when nothing is left to wait for, or when the time is over.
     pub(super) fn finish_stop(&mut self, now: Now, out: &mut Outputs) {
         let Stopping::Begun(mut progress) = self.stopping else { return };
-        let is_needed = self.is_needed(now, progress.attempts);
-        if now.monotonic >= progress.end || !is_needed && !self.awaits_fence(now, progress.wants_fence) {
+        let is_needed = self.is_needed(now, progress.attempts) || self.control.hub.is_needed();
+        if now.monotonic >= progress.end
+            || !is_needed && !self.awaits_fence(now, progress.wants_fence) && self.control.hub.mark_all()
+        {
             self.stopping = Stopping::Done;
             self.local.replicas.mark_all(out);
             return out.push(Output::Stopped);
         }
-        if now.monotonic >= progress.retry {
-            self.hand_over(now, progress.attempts);
-            (progress.retry, progress.attempts) = (now.monotonic.plus_ms(RETRY_MS), progress.attempts + 1);
+        if now.monotonic.plus_ms(MARK_MS) >= progress.end {
+            self.control.hub.mark_all();
         }
+        self.hand_over_again(now, &mut progress);
         if now.monotonic >= progress.repeat {
             // Clients see no leader for the partitions of a fenced broker, so the leaderships go first.
             progress.wants_fence |= !is_needed || now.monotonic.plus_ms(FENCE_MS) >= progress.end;
@@ -98,6 +110,23 @@ impl Broker {
         self.stopping = Stopping::Begun(progress);
     }
 
+    /// The same in the other shards. They only hand over, and report whether they are done.
+    pub(super) fn go_on_stopping(&mut self, now: Now) {
+        let Stopping::Begun(mut progress) = self.stopping else { return };
+        let may_stop = !self.is_needed(now, progress.attempts);
+        self.ties.has_news |= may_stop != progress.may_stop;
+        self.hand_over_again(now, &mut progress);
+        let progress = Progress { may_stop, repeat: now.monotonic.plus_ms(REPEAT_MS), ..progress };
+        self.stopping = if now.monotonic < progress.end { Stopping::Begun(progress) } else { Stopping::Done };
+    }
+
+    fn hand_over_again(&mut self, now: Now, progress: &mut Progress) {
+        if now.monotonic >= progress.retry {
+            self.hand_over(now, progress.attempts);
+            (progress.retry, progress.attempts) = (now.monotonic.plus_ms(RETRY_MS), progress.attempts + 1);
+        }
+    }
+
     /// How many voters of a log run and do not stop.
     pub(super) fn staying_voters(&self, now: Now, raft: &RaftGroup) -> usize {
         raft.members().voters().filter(|voter| self.stays(now, *voter)).count()
@@ -105,6 +134,9 @@ impl Broker {
 
     /// Whether the controller has a majority without the nodes that stop.
     pub(super) fn controller_stays(&self, now: Now) -> bool {
+        if !self.place().is_first() {
+            return self.ties.surroundings.controller_stays;
+        }
         let raft = self.local.replicas.group(LogId::CONTROLLER);
         raft.is_some_and(|raft| self.staying_voters(now, raft) >= majority(raft.members().voters().count()))
     }

@@ -40,6 +40,8 @@ impl Broker {
         let (me, upkeep, cluster) = (self.config.broker, self.config.upkeep, self.cluster());
         let mut lists = Lists { cluster, read: SortedMap::new() };
         let mut rates = SortedMap::new();
+        // The shards that share the rate of a learner, or this broker's own.
+        let mut shards: SortedMap<Option<BrokerId>, SortedSet<u8>> = SortedMap::new();
         let mut senders: SortedMap<BrokerId, SortedSet<BrokerId>> = SortedMap::new();
         for (log_id, assignment) in cluster.changed_assignments() {
             for learner in assignment.members.learners() {
@@ -53,12 +55,16 @@ impl Broker {
                     senders.entry(learner).or_default().insert(leader);
                 }
                 if leader == me && own != Rates::default() {
-                    rates.insert((log_id, learner), own);
+                    for rate in own.leader.map(|_| None).into_iter().chain(own.follower.map(|_| Some(learner))) {
+                        shards.entry(rate).or_default().insert(self.shard_of(log_id));
+                    }
+                    rates.extend(self.owns(log_id).then_some(((log_id, learner), own)));
                 }
             }
         }
         for ((_, learner), own) in &mut rates {
-            own.follower = own.follower.map(|rate| rate / senders[learner].len() as u64);
+            own.leader = own.leader.map(|rate| rate / shards[&None].len() as u64);
+            own.follower = own.follower.map(|rate| rate / (senders[learner].len() * shards[&Some(*learner)].len()) as u64);
         }
         self.local.replicas.set_throttles(rates);
     }

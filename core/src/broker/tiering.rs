@@ -20,7 +20,7 @@ mod tests;
 mod verdicts;
 mod witnesses;
 
-pub(super) use message::STORE_MESSAGE;
+pub(super) use message::{STORE_MESSAGE, log_of_message};
 pub use report::RemoteMetrics;
 
 use super::Broker;

@@ -38,14 +38,14 @@ impl Broker {
             }
             Asker::Coordinator { log_id, number } => self.coordinator_told(now, log_id, number, what, out),
             Asker::GroupLag { from, log_id, offset } => match what {
-                Told::Read(data) => self.group_lag_read(now, (from, log_id, offset), &data, out),
-                Told::Searched(found) => self.group_lag_searched(now, (from, log_id, offset), found, out),
+                Told::Read(data) => self.group_lag_read((from, log_id, offset), &data, out),
+                Told::Searched(found) => self.group_lag_searched((from, log_id, offset), found, out),
                 Told::Append(..) | Told::Controller(_) => unreachable!("the lag needs reads and searches only: {what:?}"),
             },
             Asker::Marker { from, producer_id, producer_epoch, time_ms } => match what {
                 Told::Append(log_id, end) => {
                     let producer = Producer { id: producer_id, epoch: producer_epoch };
-                    self.marker_appended(now, from, Marker { log_id, producer, time_ms }, end);
+                    self.marker_appended(from, Marker { log_id, producer, time_ms }, end);
                 }
                 Told::Read(_) | Told::Searched(_) | Told::Controller(_) => unreachable!("markers are appended only: {what:?}"),
             },

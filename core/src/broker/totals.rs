@@ -32,7 +32,9 @@ impl Broker {
     /// The records, bytes and requests of all partitions since the start.
     #[must_use]
     pub fn traffic(&self) -> Traffic {
-        self.local.partitions.traffic()
+        let mut all = self.local.partitions.traffic();
+        self.standings().for_each(|other| all.add(other.traffic));
+        all
     }
 
     /// Visits each replica once.
@@ -49,6 +51,13 @@ impl Broker {
                 totals.leaders += 1;
                 totals.under_replicated += u64::from(local.partitions.get(raft.id()).is_some_and(|here| in_sync < here.factor));
             }
+        }
+        for other in self.standings().map(|other| &other.totals) {
+            totals.replicas += other.replicas;
+            totals.leaders += other.leaders;
+            totals.under_replicated += other.under_replicated;
+            totals.without_leader += other.without_leader;
+            totals.bytes += other.bytes;
         }
         totals
     }

@@ -9,7 +9,7 @@ use crate::output::Outputs;
 use crate::time::Now;
 
 /// Milliseconds between two runs.
-const UPKEEP_MS: u64 = 100;
+pub(super) const UPKEEP_MS: u64 = 100;
 /// Milliseconds between two warnings of a strain.
 const STRAIN_WARNING_MS: u64 = 60_000;
 
@@ -20,8 +20,12 @@ impl Broker {
             return;
         }
         self.upkeep_at = now.monotonic.plus_ms(UPKEEP_MS * self.local.replicas.stretch(now));
-        self.tell_of_strain(now);
-        self.look_for_controller(now);
+        self.ties.has_news = true;
+        if self.place().is_first() {
+            self.watch_shards(now);
+            self.tell_of_strain(now);
+            self.look_for_controller(now);
+        }
         self.tell_folder_rules(out);
         self.spread_offline(now);
         self.rest_partitions();
@@ -37,7 +41,9 @@ impl Broker {
         self.create_postponed(now, out);
         self.update_throttles();
         self.run_balancer(now);
-        self.grow_internal_topics(now);
+        if self.place().is_first() {
+            self.grow_internal_topics(now);
+        }
         self.look_at_voters(now, requests);
     }
 

@@ -107,6 +107,11 @@ pub(crate) struct Verification {
 }
 
 impl Verification {
+    /// The numbers of its questions name the shard, so that the answers find it.
+    pub(super) fn of_shard(shard: u8) -> Verification {
+        Verification { number: u64::from(shard) << super::shards::SHARD_BIT, ..Verification::default() }
+    }
+
     /// When the next question fails or is repeated.
     pub(super) fn next_deadline(&self) -> Option<Instant> {
         self.deadlines.first().map(|(at, _)| *at)
@@ -275,7 +280,8 @@ impl Broker {
         if claim.logs.iter().all(is_clear) {
             return self.write_verified(now, reply, writes, claim.producer, &SortedMap::new(), out);
         }
-        let is_full = self.verification.bytes + writes.bytes() > HELD_BATCHES_BYTES_MAX && !self.verification.held.is_empty();
+        let is_full = self.verification.bytes + writes.bytes() > self.place().part_of(HELD_BATCHES_BYTES_MAX)
+            && !self.verification.held.is_empty();
         if is_full {
             let refused = claim.logs.iter().map(|log_id| (*log_id, ErrorCode::CoordinatorNotAvailable)).collect();
             return self.write_verified(now, reply, writes, claim.producer, &refused, out);
@@ -295,14 +301,14 @@ impl Broker {
             let view = self.local.view_for(now, held.reply);
             let (unknown, is_behind) = self.verification.unknown(number, |claim, log_id| claim.is_known(&view, log_id));
             if !unknown.is_empty() {
-                self.verify(now, number, &unknown, out);
+                self.verify(now, number, &unknown);
             } else if !is_behind {
                 self.release_verified(now, number, out);
             }
         }
     }
 
-    fn verify(&mut self, now: Now, number: u64, logs: &[LogId], out: &mut Outputs) {
+    fn verify(&mut self, now: Now, number: u64, logs: &[LogId]) {
         let verification = &mut self.verification;
         verification.number += 1;
         let question = verification.number;
@@ -313,7 +319,7 @@ impl Broker {
         held.places.extend(logs.iter().map(|log_id| (*log_id, Place::Asked)));
         let (claim, reply) = (held.claim.clone(), held.reply);
         let request = claim.question(&self.local.view_for(now, reply), logs);
-        self.request_verification(now, question, &claim.transactional_id, request, out);
+        self.request_verification(now, question, &claim.transactional_id, &request);
     }
 
     /// The coordinator answered a question: an error code for each partition, in the order of the question, or one for all.

@@ -54,13 +54,12 @@ impl Broker {
         now: Now,
         question: u64,
         transactional_id: &str,
-        request: AddPartitionsToTxnRequest,
-        out: &mut Outputs,
+        request: &AddPartitionsToTxnRequest,
     ) {
         match self.local.view(now).coordinator_broker(transaction::TOPIC, transactional_id) {
             None => self.transaction_answered(now, question, Err(ErrorCode::CoordinatorNotAvailable)),
-            Some(to) if to == self.config.broker => self.verify_for(now, Asked { from: to, question, request }, out),
-            Some(to) => self.local.replicas.send(to, MessageKind::Verification, message(QUESTION, question, &request)),
+
+            Some(to) => self.send_message(to, MessageKind::Verification, message(QUESTION, question, request)),
         }
     }
 
@@ -111,12 +110,14 @@ impl Broker {
         let view = View { version: QUESTION_VERSION, ..self.local.view(now) };
         let answers = vec![answer.map(crate::api::questions::Answer::Transaction)];
         let response = add_partitions_to_txn::respond(&view, &asked.request, answers);
-        if asked.from == self.config.broker {
-            self.transaction_answered(now, asked.question, errors_of(&response));
-        } else {
-            self.local.replicas.send(asked.from, MessageKind::Verification, message(ANSWER, asked.question, &response));
-        }
+
+        self.send_message(asked.from, MessageKind::Verification, message(ANSWER, asked.question, &response));
     }
+}
+
+/// The shard whose question a message answers.
+pub(super) fn asking_shard(message: &[u8]) -> Option<u8> {
+    message.strip_prefix(&[ANSWER])?.try_get_u64_le().ok().map(super::shards::shard_in)
 }
 
 fn message(kind: u8, question: u64, body: &impl Message) -> Bytes {

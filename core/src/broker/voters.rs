@@ -26,7 +26,8 @@ impl Broker {
         };
         // Only a change of the cluster's state can give a sleeping replica something to ask for.
         let replicas = &self.local.replicas;
-        let applied = replicas.group(LogId::CONTROLLER).map(|raft| raft.log().settled());
+        let applied =
+            Some(replicas.group(LogId::CONTROLLER).map_or(self.local.controller.applied(), |raft| raft.log().settled()));
         let changes: Vec<_> = if applied == self.voters_checked {
             replicas.watched_groups().filter_map(next).collect()
         } else {
@@ -43,7 +44,10 @@ impl Broker {
         self.ask_for_voters(now, &requests);
     }
 
-    fn ask_for_voters(&mut self, now: Now, requests: &[VoterRequest]) {
+    pub(super) fn ask_for_voters(&mut self, now: Now, requests: &[VoterRequest]) {
+        if !self.place().is_first() {
+            return self.ties.reports.extend((!requests.is_empty()).then(|| super::shards::Report::Voters(requests.to_vec())));
+        }
         // A broker that stops must not become the only voter.
         if !self.is_stopping() {
             requests.chunks(REQUESTS_PER_MESSAGE).for_each(|part| self.local.controller.change_voters(now, part.to_vec()));

@@ -16,6 +16,7 @@ pub use acks::{AckQueue, Appended};
 pub use leader_table::{LeaderTable, Leadership, REPEAT_MS, SPREAD_MS, Tell};
 pub use offline_table::OfflineTable;
 pub use ottla_base::asker::{AppendEnd, Asker};
+pub(crate) use partition::rules_of;
 pub use partition::{Acks, Partition, PendingBatch};
 pub use partitions::Partitions;
 pub(crate) use producer_expiry::ExpirySchedule;

@@ -20,6 +20,9 @@ const HOLDS_MS: u64 = 4 * REPEAT_MS;
 pub struct OfflineTable {
     lists: SortedMap<BrokerId, (Instant, SortedSet<LogId>)>,
     tell_at: Instant,
+    /// In shard 0: the offline replicas of this broker's other shards, and those that have lost records.
+    pub(crate) of_shards: SortedSet<LogId>,
+    pub(crate) emptied: SortedSet<LogId>,
 }
 
 impl OfflineTable {
@@ -38,11 +41,11 @@ impl OfflineTable {
     /// Forgets old lists. Returns the message with this broker's own list, if one is due.
     pub fn tick(&mut self, now: Instant, own: impl ExactSizeIterator<Item = LogId>) -> Option<Bytes> {
         self.lists.retain(|_, (until, _)| now < *until);
-        if own.len() == 0 || now < self.tell_at {
+        if own.len() + self.of_shards.len() == 0 || now < self.tell_at {
             return None;
         }
         self.tell_at = now.plus_ms(REPEAT_MS);
-        Some(own.flat_map(|log_id| log_id.0.to_le_bytes()).collect())
+        Some(own.chain(self.of_shards.iter().copied()).flat_map(|log_id| log_id.0.to_le_bytes()).collect())
     }
 }
 

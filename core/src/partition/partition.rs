@@ -269,7 +269,7 @@ impl Partition {
     }
 }
 
-fn rules_of(settings: &TopicSettings) -> TopicRules {
+pub(crate) fn rules_of(settings: &TopicSettings) -> TopicRules {
     TopicRules {
         message_bytes_max: usize::try_from(settings.max_message_bytes).unwrap_or(0),
         segment_bytes: usize::try_from(settings.segment_bytes).unwrap_or(0),

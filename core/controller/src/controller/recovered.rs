@@ -7,7 +7,7 @@ use super::state::ClusterState;
 use crate::ids::Index;
 
 /// The state that a start rebuilds from the disk.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct RecoveredState {
     /// The last entry that it knows of; 0 for an empty log.
     pub(super) applied: Index,
@@ -15,6 +15,13 @@ pub struct RecoveredState {
 }
 
 impl RecoveredState {
+    /// The metadata so far.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn state(&self) -> &ClusterState {
+        &self.state
+    }
+
     /// Begins with a snapshot up to `index`. False if this version can't read the bytes.
     #[must_use]
     pub fn begin(&mut self, index: Index, snapshot: &[u8]) -> bool {

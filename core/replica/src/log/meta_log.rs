@@ -28,6 +28,11 @@
 //!
 //! Invariant: the appends to the meta log become durable in their order, also across files.
 
+mod relay;
+
+pub use relay::MetaRound;
+use relay::Relay;
+
 use super::meta_state::{MetaRecord, MetaState};
 use crate::disk::FileName;
 use crate::ids::{DiskId, LogId};
@@ -86,6 +91,12 @@ pub(crate) struct MetaLog {
     old: Vec<(u64, FileName)>,
     /// The round that has the format level, until the host knows of it.
     level_round: Option<u64>,
+    /// Only in a shard other than the first, which writes no file.
+    relay: Option<Relay>,
+    /// Only in shard 0: the logs of the other shards.
+    others: MetaState,
+    /// Rounds of this log, each with a shard and its round that is durable then.
+    relayed: VecDeque<(u64, u8, u64)>,
 }
 
 impl MetaLog {
@@ -109,6 +120,9 @@ impl MetaLog {
             flights: VecDeque::new(),
             old: old.into_iter().map(|file| (round, file)).collect(),
             level_round: Some(round),
+            relay: None,
+            others: MetaState::default(),
+            relayed: VecDeque::new(),
         }
     }
 
@@ -138,6 +152,13 @@ impl MetaLog {
 
     fn add(&mut self, record: &MetaRecord) {
         self.state.apply(record);
+        match &mut self.relay {
+            Some(relay) => relay.records.push(record.clone()),
+            None => self.put(record),
+        }
+    }
+
+    fn put(&mut self, record: &MetaRecord) {
         if !self.must_start_file {
             put_frame(&mut self.buffer, self.salt, self.sequence, self.sequence_durable, record);
             self.sequence += 1;
@@ -146,12 +167,12 @@ impl MetaLog {
 
     /// Whether the buffer has records.
     pub(crate) fn has_lazy(&self) -> bool {
-        !self.buffer.is_empty()
+        !self.buffer.is_empty() || self.relay.as_ref().is_some_and(|relay| !relay.records.is_empty())
     }
 
     /// Continues in a new file with the next flush, so that damage in the present one does no harm.
     pub(crate) fn renew(&mut self) {
-        if !core::mem::replace(&mut self.must_start_file, true) {
+        if self.relay.is_none() && !core::mem::replace(&mut self.must_start_file, true) {
             self.old.push((self.round, FileName::Meta(self.file)));
             self.file += 1;
         }
@@ -165,12 +186,12 @@ impl MetaLog {
 
     /// Whether [`MetaLog::flush`] would return an append.
     pub(crate) fn wants_flush(&self) -> bool {
-        self.is_urgent && (self.must_start_file || !self.buffer.is_empty())
+        self.is_urgent && (self.must_start_file || self.has_lazy())
     }
 
     /// The append of this round. The host reports its completion under `id`.
     pub(crate) fn flush(&mut self, id: DiskId) -> Option<MetaAppend> {
-        if !self.wants_flush() {
+        if !self.wants_flush() || self.relay_round() {
             return None;
         }
         if !self.must_start_file && self.position + self.buffer.len() as u64 > self.bytes_max {
@@ -192,7 +213,8 @@ impl MetaLog {
 
     /// Replaces the buffer by a header and a checkpoint. The state already includes the records of the buffer.
     fn start_file(&mut self) {
-        let records = self.state.checkpoint();
+        let mut records = self.state.checkpoint();
+        records.extend(self.others.checkpoint());
         self.salt = keyed(self.seed, &[0x4d45_5441, u64::from(self.file), self.round]);
         self.position = 0;
         self.sequence = 0;
@@ -242,6 +264,10 @@ impl MetaLog {
 
     /// Records a higher format level.
     pub(crate) fn record_level(&mut self, level: u16) {
+        if self.relay.is_some() {
+            // Shard 0 has recorded it before this shard heard of it.
+            return self.state.level = level;
+        }
         self.level_round = Some(self.record(&MetaRecord::Level { level }));
     }
 

@@ -59,6 +59,8 @@ pub(crate) use compaction::{ArchiveAppend, CompactionNeeds, CompactionStep, Piec
 pub use import_stage::ImportStage;
 pub(crate) use log_start::{LogStart, StartCommand};
 pub(crate) use manifest::{FileRange, Manifest};
+#[doc(hidden)]
+pub use meta_log::MetaRound;
 pub(crate) use meta_log::{MetaFault, MetaLog, read_meta_file};
 pub(crate) use meta_state::{Install, LogMeta, MetaRecord, MetaState};
 pub use ottla_base::members::{Member, Members, majority};

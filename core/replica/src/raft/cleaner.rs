@@ -1,4 +1,4 @@
-//! A broker compacts one log at a time, because compactions share its disk and memory. After each disk operation, a compaction
+//! A shard compacts one log at a time, because compactions share the disk and memory. After each disk operation, a compaction
 //! pauses for as long as the operation took, to leave the disk to clients. It does not pause after computing, because it computes
 //! on a low-priority thread.
 //!
@@ -43,6 +43,8 @@ const REST_US_MIN: u64 = 4_000;
 #[derive(Debug, Default)]
 pub(crate) struct Cleaner {
     pub limits: CleanerLimits,
+    /// The compactions of other shards. This one rests for their work and their rests too.
+    pub rivals: u64,
     /// The group that compacts.
     busy: Option<LogId>,
     /// When it goes on.
@@ -92,6 +94,10 @@ impl Cleaner {
         self.busy
     }
 
+    pub(crate) fn is_busy(&self) -> bool {
+        self.busy.is_some()
+    }
+
     pub(crate) fn is_disk_full(&self) -> bool {
         self.is_disk_full
     }
@@ -101,7 +107,8 @@ impl Cleaner {
         if bytes > 0 {
             let least_us = u128::from(bytes) * 1_000_000 / u128::from(self.limits.bytes_per_second_max.max(1));
             let worked_us = now.since_us(since);
-            let rest_us = u64::try_from(least_us).unwrap_or(u64::MAX).saturating_sub(worked_us).max(worked_us);
+            let rest_us =
+                u64::try_from(least_us).unwrap_or(u64::MAX).saturating_sub(worked_us).max(worked_us * (1 + 2 * self.rivals));
             self.rest_us = self.rest_us.saturating_add(rest_us);
         }
         let rest_us = if self.rest_us < REST_US_MIN { 0 } else { core::mem::take(&mut self.rest_us) };
@@ -135,6 +142,8 @@ mod tests {
         assert_eq!(cleaner.next_at(Instant(4_000), Instant(9_000), 0), Instant(9_000), "it computed");
         assert_eq!(cleaner.next_at(Instant(9_000), Instant(11_000), 1 << 20), Instant(16_000));
         assert_eq!(cleaner.next_at(Instant(16_000), Instant(16_000), 0), Instant(16_000));
+        cleaner.rivals = 2;
+        assert_eq!(cleaner.next_at(Instant(0), Instant(1_000), 1), Instant(6_000), "three take half of the time together");
         cleaner.limits.bytes_per_second_max = 1 << 20;
         assert_eq!(cleaner.next_at(Instant(1_000), Instant(1_300), 1 << 20), Instant(1_001_000));
         cleaner.limits.bytes_per_second_max = 0;

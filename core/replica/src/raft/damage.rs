@@ -129,3 +129,33 @@ impl Default for ScrubRules {
         ScrubRules { bytes_per_second: 4 * 1024 * 1024, first_ms: 30_000, pause_ms: 86_400_000 }
     }
 }
+
+fn join_passes(one: ScrubPass, other: ScrubPass) -> ScrubPass {
+    ScrubPass {
+        number: one.number.max(other.number),
+        bytes_read: one.bytes_read + other.bytes_read,
+        bytes_total: one.bytes_total + other.bytes_total,
+        found: one.found + other.found,
+        ended_ms: one.ended_ms.min(other.ended_ms),
+    }
+}
+
+impl HealingTotals {
+    /// Those of two shards together.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn join(self, other: HealingTotals) -> HealingTotals {
+        let newest = |it: HealingTotals| it.scrubbing.or(it.scrubbed).unwrap_or_default();
+        HealingTotals {
+            found: self.found + other.found,
+            bytes_fetched: self.bytes_fetched + other.bytes_fetched,
+            bytes_repaired: self.bytes_repaired + other.bytes_repaired,
+            copies: self.copies + other.copies,
+            bytes_scrubbed: self.bytes_scrubbed + other.bytes_scrubbed,
+            replicas_damaged: self.replicas_damaged + other.replicas_damaged,
+
+            scrubbing: self.scrubbing.or(other.scrubbing).map(|_| join_passes(newest(self), newest(other))),
+            scrubbed: self.scrubbed.zip(other.scrubbed).map(|(one, two)| join_passes(one, two)),
+        }
+    }
+}

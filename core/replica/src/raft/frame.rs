@@ -163,6 +163,14 @@ impl FrameBuilder {
 
 /// Decodes a frame from `from` to `to`. Returns all messages in order, or an error if anything is wrong.
 pub(crate) fn decode(from: BrokerId, to: BrokerId, frame: &Bytes) -> Result<Vec<PeerMessage>, FrameError> {
+    let headers_length = if frame.len() < FRAME_HEADER { 0 } else { u32_at(frame, 4) as usize };
+    let mut messages = Vec::with_capacity(headers_length.div_ceil(RAFT_HEADER).min(MESSAGES_RESERVED_MAX));
+    walk(frame, |piece| piece.decode(from, to, frame).map(|message| messages.push(message)))?;
+    Ok(messages)
+}
+
+/// Finds the messages of a frame. Checks only their lengths.
+pub(super) fn walk(frame: &[u8], mut take: impl FnMut(Piece) -> Result<(), FrameError>) -> Result<(), FrameError> {
     if frame.len() > PEER_FRAME_BYTES_MAX {
         return Err(FrameError("it is too large"));
     }
@@ -174,9 +182,7 @@ pub(crate) fn decode(from: BrokerId, to: BrokerId, frame: &Bytes) -> Result<Vec<
         return Err(FrameError("its headers are cut short"));
     }
     let headers = &frame[FRAME_HEADER..FRAME_HEADER + headers_length];
-    let mut payloads = frame.slice(FRAME_HEADER + headers_length..);
-    let mut messages = Vec::with_capacity(headers_length.div_ceil(RAFT_HEADER).min(MESSAGES_RESERVED_MAX));
-    let mut at = 0;
+    let (mut at, mut payload) = (0, FRAME_HEADER + headers_length);
     while at < headers.len() {
         let size = match headers[at] {
             TAG_RAFT => RAFT_HEADER,
@@ -186,32 +192,49 @@ pub(crate) fn decode(from: BrokerId, to: BrokerId, frame: &Bytes) -> Result<Vec<
         if headers.len() - at < size {
             return Err(FrameError("a header is cut short"));
         }
-        let header = &headers[at..at + size];
-        at += size;
-        let length = usize::try_from(u32_at(header, 4)).map_err(|_| FrameError("a payload is too long"))?;
-        if length > payloads.len() {
+        let length = usize::try_from(u32_at(headers, at + 4)).map_err(|_| FrameError("a payload is too long"))?;
+        if length > frame.len() - payload {
             return Err(FrameError("a payload is cut short"));
         }
-        let mut payload = payloads.split_to(length);
+        take(Piece { header: FRAME_HEADER + at, payload, length })?;
+        (at, payload) = (at + size, payload + length);
+    }
+    if payload < frame.len() { Err(FrameError("bytes are left over")) } else { Ok(()) }
+}
+
+/// The positions of one message in its frame.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Piece {
+    header: usize,
+    payload: usize,
+    pub length: usize,
+}
+
+impl Piece {
+    /// The log of a Raft message, or else the kind and the body.
+    pub(super) fn peek(self, frame: &[u8]) -> Result<LogId, (u8, &[u8])> {
+        let header = &frame[self.header..];
+        if header[0] == TAG_OTHER {
+            return Err((header[1], &frame[self.payload..][..self.length]));
+        }
+        Ok(LogId(u64::from_le_bytes(header[8..16].try_into().expect("eight bytes"))))
+    }
+
+    #[inline]
+    pub(super) fn decode(self, from: BrokerId, to: BrokerId, frame: &Bytes) -> Result<PeerMessage, FrameError> {
+        let (header, range) = (&frame[self.header..], self.payload..self.payload + self.length);
         if header[0] == TAG_OTHER {
             if header[2..4] != [0; 2] {
                 return Err(FrameError("a header has unknown fields"));
             }
-            messages.push(PeerMessage::Other(ControlMessage { kind: header[1], body: payload }));
-            continue;
+            return Ok(PeerMessage::Other(ControlMessage { kind: header[1], body: frame.slice(range) }));
         }
-        if length < SMALL_RUN_BYTES && frame.len() > LARGE_FRAME_BYTES {
-            payload = Bytes::copy_from_slice(&payload);
-        }
-        let (log_id, mut message) = decode_raft(header, &payload)?;
-        message.from = from.peer();
-        message.to = to.peer();
-        messages.push(PeerMessage::Raft(log_id, message));
+        let is_copied = self.length < SMALL_RUN_BYTES && frame.len() > LARGE_FRAME_BYTES;
+        let payload = if is_copied { Bytes::copy_from_slice(&frame[range]) } else { frame.slice(range) };
+        let (log_id, mut message) = decode_raft(&header[..RAFT_HEADER], &payload)?;
+        (message.from, message.to) = (from.peer(), to.peer());
+        Ok(PeerMessage::Raft(log_id, message))
     }
-    if !payloads.is_empty() {
-        return Err(FrameError("bytes are left over"));
-    }
-    Ok(messages)
 }
 
 fn decode_raft(header: &[u8], payload: &Bytes) -> Result<(LogId, Message), FrameError> {

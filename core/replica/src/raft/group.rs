@@ -83,6 +83,7 @@ use std::sync::Arc;
 pub(crate) struct Round<'a> {
     pub now: Now,
     pub config: &'a ReplicasConfig,
+    pub shard: ottla_base::shard_place::ShardPlace,
     pub out: &'a mut Outputs,
     pub disk: &'a mut DiskQueue,
     pub meta: &'a mut MetaLog,

@@ -22,6 +22,7 @@ pub(crate) struct Intake {
     arrived: usize,
     /// Size of the largest append that was dropped. Smaller appends leave room for it, or they would keep it out for ever.
     wanted: usize,
+    pub(super) shard: ottla_base::shard_place::ShardPlace,
 }
 
 impl Intake {
@@ -30,7 +31,7 @@ impl Intake {
         let before = self.held + self.arrived;
         // One append always fits, because an entry may be larger than any bound.
         let others = if bytes < self.wanted { self.wanted } else { 0 };
-        let fits = before == 0 || before + bytes + others <= APPENDS_UNSYNCED_BYTES_MAX;
+        let fits = before == 0 || before + bytes + others <= self.shard.part_of(APPENDS_UNSYNCED_BYTES_MAX);
         if !fits {
             self.wanted = self.wanted.max(bytes);
             return false;
@@ -44,7 +45,7 @@ impl Intake {
 
     /// Whether leaders should pause, because there is no room for a full append.
     pub(crate) fn is_full(&self) -> bool {
-        self.held > 0 && self.held + PEER_APPEND_BYTES_MAX.max(self.wanted) > APPENDS_UNSYNCED_BYTES_MAX
+        self.held > 0 && self.held + PEER_APPEND_BYTES_MAX.max(self.wanted) > self.shard.part_of(APPENDS_UNSYNCED_BYTES_MAX)
     }
 
     /// Updates the bytes of one group from `before` to `now`.

@@ -28,6 +28,7 @@ mod copy_message;
 mod damage;
 mod disk_queue;
 mod frame;
+mod frame_parts;
 mod frame_scope;
 mod group;
 mod intake;
@@ -68,3 +69,8 @@ pub use replicas::{ControlMessage, Dropped, GroupRevision, NewReplica, ReadDone,
 pub use settings::{RaftSettings, ReplicasConfig};
 pub use term_repair::{RepairedTerm, RepairedTerms, TermRepair};
 pub use throttle::Rates;
+#[doc(hidden)]
+pub use {
+    frame_parts::{Address, FramePart},
+    replicas::{DiskUse, Removals},
+};

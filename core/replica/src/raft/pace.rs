@@ -11,7 +11,7 @@ use crate::ids::LogId;
 use crate::time::Instant;
 
 /// So many replicas are many. As many elections may begin at once.
-const CROWD: usize = 512;
+pub(super) const CROWD: usize = 512;
 /// The budget of elections fills in so many phases.
 const REFILL_PHASES: usize = 8;
 const STRETCH_MAX: usize = 3;
@@ -74,9 +74,13 @@ impl Pace {
         let lost_us = (self.lost.1 + now.since_us(due).min(PAUSE_TICKS_MAX * tick_us)).saturating_sub(due.since_us(self.lost.0));
         self.lost = (now, lost_us.min(LOST_TICKS * tick_us));
         if lost_us > LOST_TICKS * tick_us && replicas >= self.crowd {
-            self.strained_until = now.plus_ms(STRAIN_TICKS * self.tick_ms);
+            self.strain(now);
         }
         !was_strained && self.is_strained(now)
+    }
+
+    pub(super) fn strain(&mut self, now: Instant) {
+        self.strained_until = now.plus_ms(STRAIN_TICKS * self.tick_ms);
     }
 
     pub(super) fn is_strained(&self, now: Instant) -> bool {

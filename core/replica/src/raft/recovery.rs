@@ -23,6 +23,7 @@ use crate::random::keyed;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::time::Now;
 use bytes::{Bytes, BytesMut};
+use ottla_base::shard_place::ShardPlace;
 use std::collections::VecDeque;
 
 /// The next step of recovery.
@@ -262,7 +263,21 @@ impl ReplicasRecovery {
 
     /// Creates the engine, after [`RecoveryStep::Done`]. On an empty disk it also creates the replica of the controller's group,
     /// and draws an id for the folder.
-    pub fn finish(mut self, now: Now, out: &mut Outputs) -> Replicas {
+    pub fn finish(self, now: Now, out: &mut Outputs) -> Replicas {
+        self.finish_in_shards(now, &|_| 0, core::slice::from_mut(out)).remove(0)
+    }
+
+    /// All logs that the disk knows of, each with its label if the broker has a replica. Those without one belong to shard 0.
+    #[doc(hidden)]
+    pub fn known_logs(&self) -> impl Iterator<Item = (LogId, Option<&str>)> {
+        let MetaState { logs, removed, left, .. } = &self.state;
+        let traces = self.inventory.logs.iter().chain(removed).chain(left.keys()).filter(|log_id| !logs.contains_key(log_id));
+        logs.iter().map(|(log_id, meta)| (*log_id, Some(meta.label.as_str()))).chain(traces.map(|log_id| (*log_id, None)))
+    }
+
+    /// The same with one engine for each of `outs`.
+    #[doc(hidden)]
+    pub fn finish_in_shards(mut self, now: Now, owner: &dyn Fn(LogId) -> u8, outs: &mut [Outputs]) -> Vec<Replicas> {
         assert!(matches!(self.stage, Stage::Done), "recovery is finished after it is done");
         for (log_id, scanned) in &self.scanned {
             let meta = self.state.logs.get_mut(log_id).expect("only known groups are scanned");
@@ -280,10 +295,19 @@ impl ReplicasRecovery {
         }
         let newest = self.meta_files.first().map_or(0, |(number, _)| *number);
         let old = self.meta_files.iter().map(|(number, _)| FileName::Meta(*number)).collect();
-        let meta = MetaLog::new(self.state, newest + 1, old, self.config.seed, self.config.raft.meta_bytes_max);
-        let mut replicas = Replicas::new(now, self.config.clone(), meta);
-        replicas.found_files(&self.inventory.files);
+        let mut meta = MetaLog::new(self.state, newest + 1, old, self.config.seed, self.config.raft.meta_bytes_max);
+        let count = u8::try_from(outs.len()).expect("a broker has few shards");
+        let mut metas: Vec<MetaLog> =
+            (1..count).map(|shard| meta.split_off(|it| owner(it) == shard, self.config.mutant)).collect();
+        metas.insert(0, meta);
+        let mut all: Vec<Replicas> = metas.into_iter().map(|meta| Replicas::new(now, self.config.clone(), meta)).collect();
+        (0..).zip(&mut all).for_each(|(number, replicas)| replicas.take_place(ShardPlace::new(number, count)));
+        let at = |log_id: LogId| usize::from(owner(log_id));
+        for file in &self.inventory.files {
+            all[file.0.log_id().map_or(0, at)].found_files(&[*file]);
+        }
         for log_id in &self.inventory.logs {
+            let (replicas, out) = (&mut all[at(*log_id)], &mut outs[at(*log_id)]);
             if replicas.meta_state().is_removed(*log_id) {
                 replicas.remove_folder(*log_id, out);
             } else if !replicas.meta_state().logs.contains_key(log_id) {
@@ -292,27 +316,28 @@ impl ReplicasRecovery {
         }
         for (logs, why) in [(&self.inventory.offline, Offline::Failed), (&self.inventory.lost, Offline::Lost { told: None })] {
             for log_id in logs {
+                let replicas = &mut all[at(*log_id)];
                 if replicas.meta_state().logs.contains_key(log_id) {
                     replicas.found_offline(*log_id, why);
                 }
             }
         }
         for (log_id, scanned) in self.scanned {
-            replicas.open_scanned(log_id, *scanned, false, out);
+            all[at(log_id)].open_scanned(log_id, *scanned, false, &mut outs[at(log_id)]);
         }
         for (log_id, scan, files) in self.held {
-            replicas.hold(log_id, scan, files, out);
+            all[at(log_id)].hold(log_id, scan, files, &mut outs[at(log_id)]);
         }
         // A broker that is none of the first voters gets its replica when it has joined.
         if is_empty && self.config.voters.contains(&self.config.broker) {
             let controller = NewReplica::of_controller(Members::first(&self.config.voters));
             // The disk of a new cluster is empty, and so is a lost disk. Only the other brokers know which it is.
             if self.config.voters == [self.config.broker] {
-                replicas.create(controller, true, out);
+                all[0].create(controller, true, &mut outs[0]);
             } else {
-                replicas.create_forgotten(controller, out);
+                all[0].create_forgotten(controller, &mut outs[0]);
             }
         }
-        replicas
+        all
     }
 }

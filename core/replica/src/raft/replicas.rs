@@ -16,6 +16,7 @@ mod offline;
 mod recalling;
 mod removing;
 mod room;
+mod sharding;
 mod sleeping;
 mod throttling;
 mod ticking;
@@ -24,6 +25,7 @@ pub use making::NewReplica;
 pub(crate) use offline::Offline;
 pub use offline::Renewal;
 pub use recalling::Recalling;
+pub use sharding::{DiskUse, Removals};
 
 use self::removing::Removing;
 use super::cleaner::Cleaner;
@@ -53,6 +55,7 @@ use crate::time::{Instant, Now};
 use crate::tracked::Tracked;
 use bytes::Bytes;
 use ottla_base::log_map::LogMap;
+use ottla_base::shard_place::ShardPlace;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -103,6 +106,7 @@ pub struct GroupRevision {
 #[derive(Debug)]
 pub struct Replicas {
     config: ReplicasConfig,
+    shard: ShardPlace,
     node_settings: Arc<NodeSettings>,
     /// Boxed, because a map moves its values, and keeps up to half of its places empty.
     groups: LogMap<Tracked<Box<RaftGroup>>>,
@@ -115,6 +119,8 @@ pub struct Replicas {
     /// Groups that this broker had removed when it took a snapshot of the cluster's state, with the snapshot's last entry. The
     /// engine forgets them when the meta log has the snapshot.
     covered: Option<(Index, SortedSet<LogId>)>,
+    /// The same steps, for the other shards.
+    removals: Vec<Removals>,
     /// Folders of groups that the meta log does not know: the broker crashed between the creation and the record. They are empty,
     /// and the controller's log may create the group again.
     unrecorded: SortedSet<LogId>,
@@ -157,6 +163,8 @@ impl Replicas {
             pace: Pace::new(now.monotonic, &config.raft),
             node_settings: NodeSettings::new(&config),
             config,
+            shard: ShardPlace::default(),
+            removals: Vec::new(),
             groups: LogMap::default(),
             added: 0,
             offline: SortedMap::new(),
@@ -288,6 +296,7 @@ impl Replicas {
         if let Some(replica) = self.groups.get_mut(&LogId::CONTROLLER) {
             let removed = self.meta.state().removed.clone();
             self.covered = Some((replica.state_known(state), removed));
+            self.removals.extend((!self.shard.is_alone()).then_some(Removals::Covered));
             self.touch(LogId::CONTROLLER);
         }
     }
@@ -318,7 +327,11 @@ impl Replicas {
 
     /// Handles a frame from another broker and returns the messages for other modules. Drops and counts a damaged frame.
     pub fn peer_frame(&mut self, now: Now, from: BrokerId, frame: Bytes) -> Vec<ControlMessage> {
-        let Ok(messages) = frame::decode(from, self.config.broker, &frame) else {
+        self.peer_messages(now, from, frame::decode(from, self.config.broker, &frame).ok())
+    }
+
+    fn peer_messages(&mut self, now: Now, from: BrokerId, messages: Option<Vec<PeerMessage>>) -> Vec<ControlMessage> {
+        let Some(messages) = messages else {
             self.dropped.frames += 1;
             return Vec::new();
         };
@@ -449,6 +462,7 @@ impl Replicas {
                 intake: &self.intake,
                 waiting: &mut self.waiting,
                 copies: &mut self.copies,
+                shard: self.shard,
                 alarms: self.alarms.len(),
                 cleaner: &mut self.cleaner,
                 throttle: &mut self.throttle,

@@ -31,6 +31,8 @@ pub(crate) struct Room {
     /// The host's verdicts: all folders are full, or those of these logs.
     pub(super) is_full: bool,
     pub(super) full_logs: SortedSet<LogId>,
+    /// The other shards. Each may have written as much as this one since the measurement.
+    pub(super) rivals: u64,
     /// Bytes of all appends since the start.
     pub(super) appended_bytes: u64,
     /// Bytes that followers have taken in this round, and not appended yet.
@@ -41,6 +43,8 @@ pub(crate) struct Room {
     pub(super) refusals: SortedMap<LogId, Refusal>,
     /// Bytes that the snapshots in progress still have to copy.
     pub(super) claims: SortedMap<LogId, u64>,
+    /// The same of the other shards, for each folder.
+    pub(super) rival_claims: SortedMap<usize, u64>,
     /// The log starts that leaders have sent in this round.
     pub(super) starts: SortedMap<LogId, LogStart>,
 }
@@ -59,7 +63,7 @@ impl Room {
         match self.report.folders.get(place).copied().flatten() {
             None => u64::MAX,
             Some(Space { is_waiting: true, .. }) => 0,
-            Some(Space { usable_bytes, .. }) => usable_bytes.saturating_sub(since),
+            Some(Space { usable_bytes, .. }) => usable_bytes.saturating_sub(since * (1 + self.rivals)),
         }
     }
 

@@ -95,6 +95,8 @@ pub(super) struct Sleepers {
     pub called: SortedSet<LogId>,
     /// How often a replica has gone to sleep.
     pub sleeps: u64,
+    /// Only shard 0 sends pulses, and only while all shards run.
+    pub is_mute: bool,
 }
 
 impl Sleepers {
@@ -122,7 +124,7 @@ impl Sleepers {
     }
 
     pub(super) fn send_pulses(&self, config: &ReplicasConfig, is_strained: bool, outbox: &mut Outbox) {
-        if config.raft.idle_ticks != u64::MAX {
+        if config.raft.idle_ticks != u64::MAX && !self.is_mute {
             SleepMessage::Pulse(Some(is_strained)).send(self.pulses.keys().copied(), outbox);
         }
     }

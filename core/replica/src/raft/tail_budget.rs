@@ -11,6 +11,8 @@ use crate::limits::TAILS_BYTES_MAX;
 pub(super) struct TailBudget {
     share: usize,
     share_max: usize,
+    /// This shard's part of the bound.
+    pub(super) total_max: usize,
     /// All tails since the last adjustment, and the largest one.
     total: usize,
     largest: usize,
@@ -18,7 +20,7 @@ pub(super) struct TailBudget {
 
 impl TailBudget {
     pub(super) fn new(share_max: usize) -> TailBudget {
-        TailBudget { share: share_max, share_max, total: 0, largest: 0 }
+        TailBudget { share: share_max, share_max, total_max: TAILS_BYTES_MAX, total: 0, largest: 0 }
     }
 
     pub(super) fn share(&self) -> usize {
@@ -33,9 +35,9 @@ impl TailBudget {
 
     /// The engine has counted each log once.
     pub(super) fn adjust(&mut self) {
-        if self.total > TAILS_BYTES_MAX {
+        if self.total > self.total_max {
             self.share = self.share.min(self.largest) / 2;
-        } else if self.total < TAILS_BYTES_MAX / 2 {
+        } else if self.total < self.total_max / 2 {
             self.share = self.share.saturating_mul(2).max(1).min(self.share_max);
         }
         (self.total, self.largest) = (0, 0);

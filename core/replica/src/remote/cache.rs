@@ -71,13 +71,20 @@ pub struct Cache {
     entries: SortedMap<ObjectKey, Entry>,
     queue: VecDeque<ObjectKey>,
     pub bytes_max: u64,
+    pub loads_max: usize,
     /// Whether [`Cache::next_load`] may have work.
     pub has_news: bool,
 }
 
 impl Default for Cache {
     fn default() -> Cache {
-        Cache { entries: SortedMap::new(), queue: VecDeque::new(), bytes_max: REMOTE_CACHE_BYTES_MAX, has_news: false }
+        Cache {
+            entries: SortedMap::new(),
+            queue: VecDeque::new(),
+            bytes_max: REMOTE_CACHE_BYTES_MAX,
+            loads_max: REMOTE_LOADS_MAX,
+            has_news: false,
+        }
     }
 }
 
@@ -103,7 +110,7 @@ impl Cache {
     /// The same for an object that a reader will need soon. Such objects leave half of the cache to those that are needed now.
     pub(super) fn get_ahead(&mut self, now: Instant, key: ObjectKey) -> Option<Result<Arc<Content>, Unread>> {
         let has_room = || self.bytes_where(|entry| entry.is_held(now)) + u64::from(key.length) <= self.bytes_max / 2;
-        (self.entries.contains_key(&key) || self.queue.len() < REMOTE_LOADS_MAX && has_room()).then(|| self.get(now, key))
+        (self.entries.contains_key(&key) || self.queue.len() < self.loads_max && has_room()).then(|| self.get(now, key))
     }
 
     /// A reader has reached the end of the object.
@@ -117,7 +124,7 @@ impl Cache {
     pub fn next_load(&mut self, now: Instant) -> Option<ObjectKey> {
         self.has_news = false;
         let key = *self.queue.front()?;
-        if self.entries.values().filter(|entry| matches!(entry.state, State::Loading)).count() >= REMOTE_LOADS_MAX {
+        if self.entries.values().filter(|entry| matches!(entry.state, State::Loading)).count() >= self.loads_max {
             return None;
         }
         let mut bytes = self.bytes() + u64::from(key.length);

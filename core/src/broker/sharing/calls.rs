@@ -8,6 +8,7 @@ use super::message::{Answer, Message, Question};
 use super::{Key, Timer};
 use crate::broker::Broker;
 use crate::broker::markers::{REPEAT_MS, RETRY_MS};
+use crate::broker::shards::SHARD_BIT;
 use crate::broker::verification_messages::OF_LEADERS;
 use crate::coordinator::Caller;
 use crate::coordinator::group::{self, Client, Groups, ProgressAction, ProgressByLog, ProgressQuestion};
@@ -28,7 +29,7 @@ const LETTERS_WAIT_MS: u64 = 10_000;
 #[derive(Debug, Default)]
 pub(super) struct Calls {
     open: SortedMap<u64, Call>,
-    /// The messages of this broker to itself wait here too, so that no answer arrives in the middle of a question.
+    /// Messages wait here, so that no answer arrives in the middle of a question.
     pub(super) inbox: VecDeque<(BrokerId, Message)>,
     /// The caller and its number, by this broker's number.
     serving: SortedMap<u64, (BrokerId, u64)>,
@@ -58,9 +59,11 @@ pub(super) enum Purpose {
 }
 
 impl Broker {
-    /// A number that no broker has used before, and not 0.
+    /// A number that no broker has used before, and not 0. It names the shard.
     pub(super) fn unique_number(&mut self, now: Now) -> u64 {
-        self.local.controller.draw(&[self.config.broker.peer(), now.wall.0.cast_unsigned(), self.sharing.next_number()]) | 1
+        let drawn =
+            self.local.controller.draw(&[self.config.broker.peer(), now.wall.0.cast_unsigned(), self.sharing.next_number()]);
+        u64::from(self.place().number) << SHARD_BIT | drawn >> (u64::BITS - SHARD_BIT) | 1
     }
 
     /// Begins a call, and returns its number.
@@ -104,11 +107,7 @@ impl Broker {
     }
 
     fn send_share_message(&mut self, to: BrokerId, message: Message) {
-        if to == self.config.broker {
-            self.sharing.calls.inbox.push_back((to, message));
-        } else {
-            self.local.replicas.send(to, MessageKind::Share, message.encode());
-        }
+        self.send_message(to, MessageKind::Share, message.encode());
     }
 
     /// A question or an answer of another broker.

@@ -47,6 +47,12 @@ pub(super) enum Question {
 
 pub(super) type Answer = Result<Bytes, ErrorCode>;
 
+/// The shard with the log of a question, or the one whose number an answer repeats.
+pub(in crate::broker) fn receiving_shard(mut bytes: &[u8], owner: impl Fn(LogId) -> u8) -> Option<u8> {
+    let (kind, number) = (bytes.try_get_u8().ok()?, bytes.try_get_u64().ok()?);
+    Some(if kind == ANSWER { crate::broker::shards::shard_in(number) } else { owner(LogId(bytes.try_get_u64().ok()?)) })
+}
+
 impl Message {
     pub(super) fn encode(&self) -> Bytes {
         let mut bytes = vec![ANSWER];

@@ -7,6 +7,7 @@
 //! | `partitions` | loads, stores and drops share partitions |
 //! | `reads` | reads the log, and gives the records to waiting fetches |
 //! | `turns` | lets a fetch ask its partitions in a fair order |
+//! | `spreading`, `steps` | do that across shards |
 //! | `letters` | writes dead letters |
 //! | `unpacking` | lets the letters from large batches take turns |
 //! | `stalls` | reminds leaders of the letters that wait, and reports why they wait |
@@ -27,7 +28,9 @@ mod message;
 mod partitions;
 mod reads;
 mod requests;
+mod spreading;
 mod stalls;
+mod steps;
 #[cfg(test)]
 mod tests;
 mod turns;
@@ -35,6 +38,8 @@ mod unpacking;
 
 pub use figures::{ShareGroupMetrics, ShareMetrics};
 pub(super) use log_ends::{AwaitedEnds, Reset};
+pub(super) use message::receiving_shard;
+pub(super) use steps::{ShareOrder, ShareReport};
 
 use super::Broker;
 use super::local::Local;
@@ -57,6 +62,8 @@ use std::collections::VecDeque;
 pub(super) struct Sharing {
     sessions: Sessions,
     turns: Turns,
+    spreading: spreading::Spreading,
+    reported: steps::Reported,
     /// The fetches that wait for a share partition in its turn.
     awaited_turns: SortedSet<(Key, u64)>,
     calls: calls::Calls,
@@ -97,6 +104,7 @@ enum Timer {
     Turns(u64),
     Reminders,
     Deletions,
+    Spread(u64),
 }
 
 impl Sharing {
@@ -149,6 +157,9 @@ impl Broker {
         }
         for key in core::mem::take(&mut self.sharing.woken) {
             self.look_at_share(now, &key, out);
+            if !self.place().is_alone() {
+                self.report_offer(key);
+            }
         }
         for number in core::mem::take(&mut self.sharing.advanced) {
             self.look_at_share_request(now, number, out);
@@ -162,6 +173,7 @@ impl Broker {
                 Timer::Partition(key) => self.share_timer(now, key),
                 Timer::Call(number) => self.send_call(now, number),
                 Timer::Turns(number) => _ = self.sharing.advanced.insert(number),
+                Timer::Spread(number) => self.look_at_spread(now, number, out),
                 Timer::Reminders => self.remind_leaders(now),
                 Timer::Deletions => self.go_on_deleting(now, out),
             }

@@ -32,7 +32,7 @@ impl Broker {
     /// The share partition of a log that this broker leads. A new one begins to load.
     pub(super) fn open_share(&mut self, now: Now, key: &Key, settings: &ShareSettings) -> Result<&mut SharePartition, Fault> {
         if self.local.share(key).is_none() {
-            if self.sharing.loaded >= SHARE_PARTITIONS_MAX {
+            if self.sharing.loaded >= self.place().part_of(SHARE_PARTITIONS_MAX) {
                 return Err((ErrorCode::KafkaStorageError, "The broker serves too many partitions of share groups."));
             }
             let term = self.local.replicas.group(key.log_id).ok_or(NOT_LEADER)?.term();
@@ -224,6 +224,7 @@ impl Broker {
         let Some(partition) = self.local.partitions.get_mut(key.log_id) else { return };
         let (place, Some(share)) = (partition.place(), partition.shares.remove(&key.group)) else { return };
         self.sharing.loaded -= 1;
+        self.note_drop(key, fault);
         self.sharing.lookups.remove(key);
         self.sharing.timers.cancel(&Timer::Partition(key.clone()));
         if let Some(call) = share.storage.call {

@@ -5,8 +5,10 @@
 
 use super::Key;
 use super::partitions::NOT_LEADER;
+use super::steps::{Event, ShareReport};
 use crate::api::list_offsets::{ListOffsetsJob, LookupStep};
 use crate::broker::Broker;
+use crate::broker::shards::Report;
 use crate::broker::told::Told;
 use crate::disk::ReadBytes;
 use crate::ids::{LogId, Offset};
@@ -97,7 +99,11 @@ impl Broker {
                 let revision = if self.config.mutant.is(Mutant::DeliveredBeforeStored) { 0 } else { window.revision() };
                 // A partition that only fills the rest of a fetch keeps its turn.
                 if is_first || !job.demand.is_met() {
-                    self.sharing.turns.take(&key.group, key.log_id);
+                    if self.local.replicas.shard().is_first() {
+                        self.sharing.turns.take(&key.group, key.log_id);
+                    } else {
+                        self.ties.reports.push(Report::Share(ShareReport(Event::Turn(key.clone()))));
+                    }
                 }
                 job.await_revision(request, key.log_id, share, revision);
                 if job.demand.has_enough() {
@@ -185,7 +191,7 @@ impl Broker {
         let readers = &mut self.sharing.readers;
         readers.retain(|other| other != key);
         readers.push_back(key.clone());
-        if readers.len() > SHARE_READS_KEPT_MAX
+        if readers.len() > self.local.replicas.shard().part_of(SHARE_READS_KEPT_MAX)
             && let Some(oldest) = readers.pop_front().and_then(|oldest| self.local.share_mut(&oldest))
         {
             oldest.read = ReadAhead::default();

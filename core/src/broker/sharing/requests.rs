@@ -4,8 +4,9 @@
 //! records or its time is over: it is *due*. The response leaves when the coordinator has stored all that the request has changed.
 //! The locks begin only then.
 
+use super::steps::Event;
 use super::{Key, Timer};
-use crate::api::share_job::{ShareJob, ShareRequest};
+use crate::api::share_job::{Named, ShareJob, ShareRequest};
 use crate::api::{ReplyTo, TopicKey, share_acknowledge, share_fetch};
 use crate::broker::Broker;
 use crate::broker::parking::Parked;
@@ -19,6 +20,7 @@ use crate::partition::Traffic;
 use crate::protocol::{ApiKey, ErrorCode};
 use crate::share::Fault;
 use crate::share::acknowledgement::{Verdict, Verdicts, verdicts};
+use crate::share::delivery::Demand;
 use crate::share::sessions::{CLOSE, Member, OPEN};
 use crate::share::window::NOT_HELD;
 use crate::sorted::SortedSet;
@@ -28,10 +30,10 @@ const NOT_LOADED: Fault = (ErrorCode::UnknownTopicOrPartition, "The group holds 
 const NOT_STORED: Fault = (ErrorCode::RequestTimedOut, "The group's coordinator has not stored the acknowledgements in time.");
 
 /// A request that has just been parked.
-struct Arrival {
-    number: u64,
+pub(super) struct Arrival {
+    pub number: u64,
     reply: ReplyTo,
-    member: Member,
+    pub member: Member,
     settings: ShareSettings,
 }
 
@@ -44,28 +46,43 @@ impl Broker {
         request: Result<ShareRequest, Fault>,
         out: &mut Outputs,
     ) {
-        let (added, request) = match request.and_then(|request| Ok((self.enter_session(reply.connection, &request)?, request))) {
-            Ok(entered) => entered,
-            Err(fault) => return self.reply_to_share(now, reply, Err(fault), out),
-        };
-        let ShareRequest { member, epoch, has_renewals, named, demand, wait_ms, .. } = request;
-        let allowance = self.fetch_allowance(now, reply.connection);
-        let mut demand = demand.filter(|_| epoch != CLOSE && allowance.is_some()).unwrap_or_default();
+        let (added, mut request) =
+            match request.and_then(|request| Ok((self.enter_session(reply.connection, &request)?, request))) {
+                Ok(entered) => entered,
+                Err(fault) => return self.reply_to_share(now, reply, Err(fault), out),
+            };
+        let (member, epoch, allowance) = (request.member.clone(), request.epoch, self.fetch_allowance(now, reply.connection));
+        let mut demand = request.demand.take().filter(|_| epoch != CLOSE && allowance.is_some()).unwrap_or_default();
         demand.bytes_max = demand.bytes_max.min(allowance.and_then(|bytes| bytes.try_into().ok()).unwrap_or(0));
-        let (settings, wants_records) = (self.share_settings(&member.group), !demand.is_met());
-        let job = ShareJob { member: member.clone(), lock_ms: settings.lock_ms, demand, ..ShareJob::default() };
-        let number = self.parking.park(Parked { reply, deadline: None, work: Work::Share(Box::new(job)) });
-        self.sharing.timers.set(Timer::Request(number), now.monotonic.plus_ms(wait_ms));
-        self.sharing.advanced.insert(number);
-        let arrival = Arrival { number, reply, member, settings };
-        let allowed = if has_renewals { Verdict::ALL } else { Verdict::FINAL };
-        for (place, batches) in named.iter().filter(|(_, batches)| !batches.is_empty() || reply.api == ApiKey::ShareAcknowledge) {
-            self.acknowledge(now, &arrival, *place, verdicts(batches, allowed));
+        if self.is_hub() {
+            self.spread_share_request(now, reply, (request, demand), &added, out);
+        } else {
+            let (wants_records, arrival) = (!demand.is_met(), self.park_share_job(reply, request.member, demand));
+            self.sharing.timers.set(Timer::Request(arrival.number), now.monotonic.plus_ms(request.wait_ms));
+            self.acknowledge_all(now, &arrival, &request.named, request.has_renewals);
+            if wants_records {
+                self.wait_for_session(now, &arrival, epoch, &added, out);
+            }
         }
         if epoch == CLOSE {
-            self.close_share_session(&arrival.member);
-        } else if wants_records {
-            self.join_queues(now, &arrival, epoch, &added, out);
+            self.close_share_session(&member);
+        }
+    }
+
+    pub(super) fn park_share_job(&mut self, reply: ReplyTo, member: Member, demand: Demand) -> Arrival {
+        let settings = self.share_settings(&member.group);
+        let job = ShareJob { member: member.clone(), lock_ms: settings.lock_ms, demand, ..ShareJob::default() };
+        let number = self.parking.park(Parked { reply, deadline: None, work: Work::Share(Box::new(job)) });
+        self.sharing.advanced.insert(number);
+        Arrival { number, reply, member, settings }
+    }
+
+    pub(super) fn acknowledge_all(&mut self, now: Now, arrival: &Arrival, named: &Named, has_renewals: bool) {
+        let allowed = if has_renewals { Verdict::ALL } else { Verdict::FINAL };
+        for (place, batches) in
+            named.iter().filter(|(_, batches)| !batches.is_empty() || arrival.reply.api == ApiKey::ShareAcknowledge)
+        {
+            self.acknowledge(now, arrival, *place, verdicts(batches, allowed));
         }
     }
 
@@ -89,7 +106,11 @@ impl Broker {
 
     /// This fetch takes no further record.
     fn end_waiting(&mut self, fetch: Option<u64>) {
-        if let Some(job) = fetch.and_then(|number| self.parking.share_job(number)) {
+        if self.is_hub() {
+            if let Some(number) = fetch.filter(|number| self.sharing.spreading.end_waiting(*number)) {
+                self.sharing.timers.set(Timer::Spread(number), Default::default());
+            }
+        } else if let Some(job) = fetch.and_then(|number| self.parking.share_job(number)) {
             job.demand.records = 0;
             self.sharing.advanced.extend(fetch);
         }
@@ -122,10 +143,36 @@ impl Broker {
     }
 
     /// Lets a fetch wait for all partitions of its session.
-    fn join_queues(&mut self, now: Now, arrival: &Arrival, epoch: i32, added: &SortedSet<TopicPartition>, out: &mut Outputs) {
+    fn wait_for_session(
+        &mut self,
+        now: Now,
+        arrival: &Arrival,
+        epoch: i32,
+        added: &SortedSet<TopicPartition>,
+        out: &mut Outputs,
+    ) {
         let Some(session) = self.sharing.sessions.get_mut(&arrival.member) else { return };
         session.fetch = Some(arrival.number);
-        let (places, mut queues) = (session.partitions.clone(), Vec::new());
+        let places = session.partitions.iter().copied().collect();
+        let mut queues = self.join_queues(now, arrival, places, added);
+        if self.config.mutant.is(Mutant::TurnsFollowEpoch) {
+            let turn = epoch.unsigned_abs() as usize % queues.len().max(1);
+            queues.rotate_left(turn);
+        } else {
+            self.sharing.turns.sort(&arrival.member.group, &mut queues);
+        }
+        self.begin_turns(now, arrival.number, queues, out);
+    }
+
+    /// Puts a request into the queues of these partitions, and returns the logs that have taken it.
+    pub(super) fn join_queues(
+        &mut self,
+        now: Now,
+        arrival: &Arrival,
+        places: Vec<TopicPartition>,
+        added: &SortedSet<TopicPartition>,
+    ) -> Vec<LogId> {
+        let mut queues = Vec::new();
         for place in places {
             let (log_id, key) = self.find_share(now, arrival, place);
             let key = key.and_then(|key| {
@@ -135,7 +182,7 @@ impl Broker {
                 self.open_share(now, &key, &arrival.settings)?.queue.insert(arrival.number);
                 Ok(key)
             });
-            let Some(job) = self.parking.share_job(arrival.number) else { return };
+            let Some(job) = self.parking.share_job(arrival.number) else { break };
             if key.is_err() || added.contains(&place) {
                 let part = job.parts.entry(place).or_default();
                 (part.log_id, part.error) = (log_id, key.as_ref().err().copied());
@@ -149,16 +196,7 @@ impl Broker {
                 Err(_) => {}
             }
         }
-        if self.config.mutant.is(Mutant::TurnsFollowEpoch) {
-            let turn = epoch.unsigned_abs() as usize % queues.len().max(1);
-            queues.rotate_left(turn);
-        } else {
-            self.sharing.turns.sort(&arrival.member.group, &mut queues);
-        }
-        if let Some(job) = self.parking.share_job(arrival.number).filter(|_| !queues.is_empty()) {
-            job.queues = queues;
-            self.begin_turns(now, arrival.number, out);
-        }
+        queues
     }
 
     /// Answers a request if it is complete.
@@ -199,14 +237,19 @@ impl Broker {
     /// Answers with all that is stored.
     fn answer_share(&mut self, now: Now, number: u64, out: &mut Outputs) {
         let Some(Parked { reply, work: Work::Share(mut job), .. }) = self.parking.take(number) else { return };
-        let has_session = self.sharing.sessions.get_mut(&job.member).is_some();
+        let has_session =
+            if reply.is_part() { !job.has_lost_session } else { self.sharing.sessions.get_mut(&job.member).is_some() };
         self.end_share_job(number, &mut job, has_session.then_some(now));
         for (log_id, delivery) in job.parts.values().filter_map(|part| Some((part.log_id?, &part.delivery))) {
             let bytes_out = delivery.batches.values().map(|batch| batch.len() as u64).sum();
-            self.charge_fetched(now, reply.connection, bytes_out);
+
             self.local.partitions.count(log_id, Traffic { bytes_out, ..Traffic::default() });
         }
-        self.reply_to_share(now, reply, Ok(*job), out);
+        if reply.is_part() {
+            self.report_share(Event::Stepped(reply.number.0, job))
+        } else {
+            self.reply_to_share(now, reply, Ok(*job), out)
+        }
     }
 
     /// Takes a request out of its share partitions. If its response is `sent`, its stored deliveries become locks. All other
@@ -241,7 +284,9 @@ impl Broker {
         }
     }
 
-    fn reply_to_share(&self, now: Now, reply: ReplyTo, outcome: Result<ShareJob, Fault>, out: &mut Outputs) {
+    pub(super) fn reply_to_share(&mut self, now: Now, reply: ReplyTo, outcome: Result<ShareJob, Fault>, out: &mut Outputs) {
+        let batches = outcome.iter().flat_map(|job| job.parts.values()).flat_map(|part| part.delivery.batches.values());
+        self.charge_fetched(now, reply.connection, batches.map(|batch| batch.len() as u64).sum());
         let view = self.local.view_by(now, reply.listener);
         if reply.api == ApiKey::ShareFetch {
             reply.answer(&share_fetch::respond(&view, outcome), out);
@@ -252,6 +297,7 @@ impl Broker {
 
     /// Closes the sessions of a closed connection.
     pub(in crate::broker) fn close_share_sessions(&mut self, connection: ConnectionId) {
+        self.drop_spread_requests(connection);
         while let Some(member) = self.sharing.sessions.member_of(connection) {
             self.close_share_session(&member);
         }
@@ -261,14 +307,25 @@ impl Broker {
     fn close_share_session(&mut self, member: &Member) {
         let Some(session) = self.sharing.sessions.close(member) else { return };
         self.end_waiting(session.fetch);
-        let settings = self.share_settings(&member.group);
-        for place in session.partitions {
+        let own = self.release_elsewhere(member, session.partitions);
+        self.release_records(member, own);
+    }
+
+    pub(super) fn release_records(&mut self, member: &Member, places: Vec<TopicPartition>) {
+        let (settings, has_steps) = (self.share_settings(&member.group), !self.place().is_alone());
+        for place in places {
             let partition = self.cluster().topic_by_id(place.topic).and_then(|topic| topic.partition(place.partition));
             if let Some(key) = partition.map(|partition| Key::new(partition.log_id, &member.group))
                 && let Some(share) = self.local.share_mut(&key)
             {
                 share.configure(&settings);
                 share.window.iter_mut().for_each(|window| window.release_member(&member.id, &settings));
+                for number in share.queue.iter().chain(&share.writers).filter(|_| has_steps) {
+                    if let Some(job) = self.parking.share_job(*number).filter(|job| job.member == *member) {
+                        (job.demand.records, job.has_lost_session) = (0, true);
+                        self.sharing.advanced.insert(*number);
+                    }
+                }
                 self.sharing.woken.insert(key);
             }
         }

@@ -13,13 +13,15 @@ use crate::time::Now;
 pub(super) const PATIENCE_MS: u64 = 250;
 
 /// Whether the share partition will soon know if it has records.
-fn is_preparing(share: &SharePartition) -> bool {
+pub(super) fn is_preparing(share: &SharePartition) -> bool {
     share.is_reading || (share.window.is_none() && !share.storage.has_yielded)
 }
 
 impl Broker {
     /// A fetch has joined its queues.
-    pub(super) fn begin_turns(&mut self, now: Now, number: u64, out: &mut Outputs) {
+    pub(super) fn begin_turns(&mut self, now: Now, number: u64, queues: Vec<crate::ids::LogId>, out: &mut Outputs) {
+        let Some(job) = self.parking.share_job(number).filter(|_| !queues.is_empty()) else { return };
+        job.queues = queues;
         self.sharing.timers.set(Timer::Turns(number), now.monotonic.plus_ms(PATIENCE_MS));
         self.take_turns(now, number, out);
     }

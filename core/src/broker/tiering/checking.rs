@@ -68,7 +68,9 @@ impl Broker {
 
     pub(super) fn read_for_checks(&mut self, now: Now, out: &mut Outputs) {
         self.tiering.checks.has_news = false;
-        for _ in self.tiering.count_open(|purpose| matches!(purpose, Purpose::Check(..)))..REMOTE_CHECK_READS_MAX {
+        for _ in self.tiering.count_open(|purpose| matches!(purpose, Purpose::Check(..)))
+            ..self.place().large_part_of(REMOTE_CHECK_READS_MAX)
+        {
             let next = |(number, job): (&u64, &mut Job)| {
                 job.check.next_read().map(|read| (*number, read, format!("{}/{}", job.folder, read.key.name())))
             };

@@ -86,8 +86,9 @@ impl Copies {
 impl Broker {
     pub(super) fn copy_segments(&mut self, now: Now, out: &mut Outputs) {
         self.end_proposed(now);
-        while self.tiering.copies.running.len() < REMOTE_UPLOADS_MAX
-            && self.tiering.count_open(|purpose| matches!(purpose, Purpose::Probe(..))) < REMOTE_UPLOADS_MAX
+        while self.tiering.copies.running.len() < self.place().large_part_of(REMOTE_UPLOADS_MAX)
+            && self.tiering.count_open(|purpose| matches!(purpose, Purpose::Probe(..)))
+                < self.place().large_part_of(REMOTE_UPLOADS_MAX)
             && let Some((log_id, reach)) = self.tiering.copies.waiting.pop_front()
         {
             self.tiering.number += 1;
@@ -207,7 +208,10 @@ impl Broker {
     fn continue_upload(&mut self, now: Now, log_id: LogId, attempt: &mut Attempt, out: &mut Outputs) -> Option<()> {
         self.may_continue(log_id, attempt).then_some(())?;
         let id = attempt.upload.segment.id;
-        while !attempt.is_probing && self.tiering.count_open(|purpose| matches!(purpose, Purpose::Copy(..))) < REMOTE_WRITES_MAX {
+        while !attempt.is_probing
+            && self.tiering.count_open(|purpose| matches!(purpose, Purpose::Copy(..)))
+                < self.place().large_part_of(REMOTE_WRITES_MAX)
+        {
             let (name, action) = if let Some(retry_at) = attempt.retry_at {
                 let Some(failed) = attempt.failed.pop_if(|_| retry_at <= now.monotonic) else { break };
                 self.is_copied(log_id).then_some(failed)?

@@ -3,7 +3,7 @@
 use super::{Broker, Purpose};
 use crate::broker::parking::Parked;
 use crate::broker::work::Work;
-use crate::limits::{REMOTE_CACHE_BYTES_MAX, REMOTE_OBJECT_BYTES_TARGET};
+use crate::limits::{REMOTE_CACHE_BYTES_MAX, REMOTE_LOADS_MAX, REMOTE_OBJECT_BYTES_TARGET};
 use crate::output::Outputs;
 use crate::remote::{CheckRead, ObjectKey, StoreAction, StoreResult};
 use crate::time::Now;
@@ -13,7 +13,9 @@ impl Broker {
         let mut cache = self.local.partitions.remote().cache();
         // The cache shrinks with the simulator's objects, so that it evicts there too.
         let object_bytes = u64::from(self.object_bytes().max(2048));
-        cache.bytes_max = REMOTE_CACHE_BYTES_MAX / u64::from(REMOTE_OBJECT_BYTES_TARGET) * object_bytes;
+        cache.loads_max = self.place().large_part_of(REMOTE_LOADS_MAX);
+        cache.bytes_max =
+            self.place().large_part_of(REMOTE_CACHE_BYTES_MAX) / u64::from(REMOTE_OBJECT_BYTES_TARGET) * object_bytes;
         while let Some(key) = cache.next_load(now.monotonic) {
             if let Some(folder) = self.remote_folder(key.log_id) {
                 self.tiering.issue(

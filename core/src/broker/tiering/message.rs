@@ -29,6 +29,10 @@ pub(super) enum Message {
     Doubt(Offset),
 }
 
+pub(in crate::broker) fn log_of_message(bytes: &[u8]) -> Option<LogId> {
+    bytes.get(1..)?.try_get_u64().ok().map(LogId)
+}
+
 impl Message {
     pub(super) fn encode(&self, log_id: LogId) -> Bytes {
         let mut bytes = vec![0];

@@ -66,6 +66,25 @@ enum Kind {
     Stall,
 }
 
+impl RemoteMetrics {
+    /// Adds another shard.
+    fn add(&mut self, other: &RemoteMetrics) {
+        self.is_failing |= other.is_failing;
+        self.remote_bytes = self.remote_bytes.saturating_add(other.remote_bytes);
+        self.copy_bytes += other.copy_bytes;
+        self.copy_errors += other.copy_errors;
+        self.fetch_bytes += other.fetch_bytes;
+        self.fetch_errors += other.fetch_errors;
+        self.delete_errors += other.delete_errors;
+        self.damaged_reads += other.damaged_reads;
+        self.copy_lag_segments += other.copy_lag_segments;
+        self.remote_segments += other.remote_segments;
+        self.partitions_full += other.partitions_full;
+        self.cache_bytes += other.cache_bytes;
+        self.loads_queued += other.loads_queued;
+    }
+}
+
 impl Health {
     pub(super) fn note(&mut self, now: Now, purpose: &Purpose, result: &StoreResult, notices: &mut Notices) {
         let (kind, errors) = match purpose {
@@ -148,6 +167,7 @@ impl Broker {
                 metrics.is_failing |= !self.has_store();
             }
         }
+        self.add_figures(now, |other| metrics.add(&other.remote));
         metrics
     }
 }

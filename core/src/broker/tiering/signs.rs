@@ -21,8 +21,13 @@ pub(super) struct Signs {
 }
 
 impl Broker {
+    pub(in crate::broker) fn has_remote_segments(&self) -> bool {
+        self.tiering.is_enabled && self.local.partitions.iter().any(|partition| !partition.remote().log.segments.is_empty())
+    }
+
     pub(super) fn renew_sign(&mut self, now: Now, out: &mut Outputs) {
         if now.monotonic < self.tiering.signs.due_at
+            || !self.place().is_first()
             || self.cluster().level() < REMOTE_CHECK_LEVEL
             || self.tiering.count_open(|purpose| matches!(purpose, Purpose::Sign | Purpose::Unsign)) > 0
         {
@@ -31,7 +36,7 @@ impl Broker {
         let period_ms = self.setting_ms("remote.log.manager.task.interval.ms").clamp(PERIOD_MS_MIN, PERIOD_MS_MAX);
         self.tiering.signs.due_at = now.monotonic.plus_ms(period_ms);
         let folder = format!("{}/{}", signs_folder(self.cluster().birth()), self.config.broker);
-        if self.local.partitions.iter().any(|partition| !partition.remote().log.segments.is_empty()) {
+        if self.has_remote_segments() || self.control.hub.has_remote_segments() {
             self.tiering.signs.is_written = true;
             let sign = Sign { period_ms, time_ms: now.wall.0 }.encode();
             self.tiering.issue(now, Purpose::Sign, format!("{folder}/sign"), StoreAction::Put(vec![sign]), out);

@@ -51,7 +51,9 @@ impl Broker {
     }
 
     pub(super) fn sweep(&mut self, now: Now, out: &mut Outputs) {
-        while self.tiering.count_open(|purpose| matches!(purpose, Purpose::List(_) | Purpose::Delete(_))) < REMOTE_SWEEPS_MAX {
+        while self.tiering.count_open(|purpose| matches!(purpose, Purpose::List(_) | Purpose::Delete(_)))
+            < self.place().part_of(REMOTE_SWEEPS_MAX)
+        {
             if let Some((log_id, folder)) = self.tiering.sweeps.garbage.pop() {
                 self.tiering.issue(now, Purpose::Delete(log_id), folder, StoreAction::Delete, out);
                 continue;
@@ -64,7 +66,11 @@ impl Broker {
     }
 
     fn swept_folder(&self, log_id: LogId) -> Option<String> {
-        if log_id == LogId::CONTROLLER { Some(cluster_folder(self.cluster().birth())) } else { self.remote_folder(log_id) }
+        if log_id == LogId::CONTROLLER {
+            self.place().is_first().then(|| cluster_folder(self.cluster().birth()))
+        } else {
+            self.remote_folder(log_id)
+        }
     }
 
     pub(super) fn folders_listed(&mut self, now: Now, log_id: LogId, result: StoreResult, out: &mut Outputs) {

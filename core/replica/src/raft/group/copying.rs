@@ -373,7 +373,7 @@ impl RaftGroup {
         let Some(copying) = &mut copies.now else { return false };
         match &mut copying.step {
             Step::Queued => {
-                let has_turn = round.copies.contains(&log_id) || round.copies.len() < SNAPSHOT_COPIES_MAX;
+                let has_turn = round.copies.contains(&log_id) || round.copies.len() < round.shard.part_of(SNAPSHOT_COPIES_MAX);
                 copying.heard_at = now;
                 if !copies.operations.is_empty() || !self.side_files.is_quiet() || !has_turn {
                     return false;

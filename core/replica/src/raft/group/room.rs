@@ -212,7 +212,7 @@ impl RaftGroup {
     /// Whether this leader has to refuse records for the sake of its followers. It then tries to go on without their votes.
     pub(crate) fn refuses_records(&self, config: &ReplicasConfig, room: &Room) -> bool {
         // Twice, because other brokers lead partitions of the same followers.
-        let wanted = if room.uncommitted.contains_key(&self.id) { 2 * room.uncommitted_bytes } else { 0 };
+        let wanted = if room.uncommitted.contains_key(&self.id) { 2 * (1 + room.rivals) * room.uncommitted_bytes } else { 0 };
         let refuses = self.lacks_majority_above(config, wanted);
         for contact in &self.membership.contacts {
             contact.blocks_records.set(refuses && contact.headroom.is_full());

@@ -114,7 +114,7 @@ impl Replicas {
         }
     }
 
-    fn meta_durable(&mut self, out: &mut Outputs) {
+    pub(super) fn meta_durable(&mut self, out: &mut Outputs) {
         let durable = self.meta.round_durable();
         while self.waiting.front().is_some_and(|(round, _)| *round <= durable) {
             let (_, log_id) = self.waiting.pop_front().expect("looked at above");
@@ -137,7 +137,7 @@ impl Replicas {
     fn may_read_ahead(&mut self, log_id: LogId) -> bool {
         let groups = &self.groups;
         self.reading_ahead.retain(|other| *other != log_id && groups.get(other).is_some_and(|group| group.is_reading_ahead()));
-        let has_place = self.reading_ahead.len() < READING_AHEAD_LOGS;
+        let has_place = self.reading_ahead.len() < self.shard.part_of(READING_AHEAD_LOGS);
         self.reading_ahead.extend(has_place.then_some(log_id));
         has_place
     }

@@ -161,7 +161,7 @@ impl Replicas {
 
     #[doc(hidden)]
     pub fn label(&self, log_id: LogId) -> String {
-        self.meta.state().logs.get(&log_id).map(|meta| meta.label.clone()).unwrap_or_default()
+        self.meta.label(log_id).unwrap_or_default().to_owned()
     }
 
     fn describe(&self, log_id: LogId, hole: &Hole) -> Damage {
@@ -217,7 +217,7 @@ impl Replicas {
             }
             RepairMessage::Answer(answer) => self.answered(log_id, from, answer),
             RepairMessage::Question(question) => {
-                self.healing.comparing.asked.insert(from, (log_id, question));
+                self.healing.comparing.take_question(from, log_id, question);
                 self.healing.has_work = true;
             }
             RepairMessage::Sums(sums) => {
@@ -273,12 +273,12 @@ impl Replicas {
 
     /// Takes all steps that need not wait.
     pub(super) fn heal(&mut self, now: Now, out: &mut Outputs) {
-        while self.healing.operations.len() < HEALING_OPERATIONS_MAX {
+        while self.healing.operations.len() < self.shard.part_of(HEALING_OPERATIONS_MAX) {
             if let Some(((log_id, from), ask)) = self.healing.asked.pop_first() {
                 self.donate(log_id, from, ask, out);
             } else if let Some(log_id) = self.healing.ready.pop_first() {
                 self.go_on_repairing(now, log_id, out);
-            } else if let Some((from, (log_id, question))) = self.healing.comparing.asked.pop_first() {
+            } else if let Some(((from, log_id), question)) = self.healing.comparing.asked.pop_first() {
                 self.answer_question(log_id, from, question, out);
             } else if !self.go_on_checking(now, out) && !self.go_on_comparing(now, out) {
                 break;

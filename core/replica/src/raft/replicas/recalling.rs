@@ -92,7 +92,8 @@ impl Replicas {
         let mut told = Vec::new();
         for ask in asked {
             let Some(group) = self.groups.get_mut(&ask.log_id) else {
-                self.dropped.unknown_log += 1;
+                // Each shard gets the whole question.
+                self.dropped.unknown_log += u64::from(self.shard.is_alone());
                 continue;
             };
             let has_past = self.recalls.has_past(ask.log_id);

@@ -117,7 +117,14 @@ impl Replicas {
             return;
         }
         let recorded = self.group(LogId::CONTROLLER).and_then(RaftGroup::snapshot_recorded);
-        if let Some((_, groups)) = self.covered.take_if(|(index, _)| recorded.is_some_and(|recorded| *index <= recorded)) {
+        if self.covered.as_ref().zip(recorded).is_some_and(|((index, _), recorded)| *index <= recorded) {
+            self.removals.extend((!self.shard.is_alone()).then_some(super::Removals::Recorded));
+            self.forget_covered();
+        }
+    }
+
+    pub(super) fn forget_covered(&mut self) {
+        if let Some((_, groups)) = self.covered.take() {
             // While the folder exists, the record has to stay: without it the next startup would not delete the folder.
             let removing = &self.removing;
             self.meta.forget_removed(|log_id| groups.contains(log_id) && !removing.contains_key(log_id));

@@ -99,6 +99,6 @@ impl Replicas {
     /// Lets so few replicas count as many, for the simulator.
     #[doc(hidden)]
     pub fn set_crowd(&mut self, replicas: usize) {
-        self.pace.set_crowd(replicas);
+        self.pace.set_crowd(self.shard.part_of(replicas));
     }
 }

@@ -21,7 +21,11 @@ impl RaftGroup {
         let whole = copying.manifest.all_files().map(|range| range.length).fold(0, u64::saturating_add);
         let missing = whole.saturating_sub(self.copies.files.values().map(|(length, _)| length).sum());
         let others = room.claims.iter().filter(|(log_id, _)| room.place(**log_id) == room.place(self.id));
-        let wanted = others.map(|(_, bytes)| *bytes).fold(missing, u64::saturating_add);
+        let wanted = others
+            .map(|(_, bytes)| bytes)
+            .chain(room.rival_claims.get(&room.place(self.id)))
+            .copied()
+            .fold(missing, u64::saturating_add);
         // A copy that only just fits would be given up near its end, again and again.
         let bytes = wanted.saturating_add(room.report.reserve_bytes / 8);
         // The leader insists, or the copy frees more space than it takes.

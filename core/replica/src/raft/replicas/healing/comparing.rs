@@ -8,12 +8,13 @@
 //! Each replica judges only itself. A batch for which a majority has another CRC is *foreign*: the log treats it as a hole. A
 //! difference without a majority is a *tie*: the replica reports it, changes nothing, and asks again later.
 //!
-//! A broker has one open question, which takes one read of each replica at most.
+//! A shard has one open question, which takes one read of each replica at most.
 
 use super::Replicas;
 use super::summing::Summed;
 use crate::disk::FileName;
 use crate::ids::{BrokerId, Index, LogId, Offset};
+use crate::limits::SHARDS_MAX;
 use crate::log::{Hole, majority};
 use crate::mutant::Mutant;
 use crate::output::Outputs;
@@ -96,8 +97,8 @@ pub(super) struct Comparing {
     questions: u64,
     ties: SortedMap<LogId, Tie>,
     silent: SortedMap<BrokerId, Instant>,
-    /// The newest question of each other broker.
-    pub asked: SortedMap<BrokerId, (LogId, Question)>,
+    /// The newest questions of the other brokers.
+    pub asked: SortedMap<(BrokerId, LogId), Question>,
     differences: u64,
 }
 
@@ -123,6 +124,13 @@ impl Comparing {
     /// The logs with a tie that the operator has heard of.
     pub(super) fn tied_logs(&self) -> impl Iterator<Item = LogId> {
         self.ties.iter().filter(|(_, tie)| tie.looks >= 2).map(|(log_id, _)| *log_id)
+    }
+
+    /// Each shard of the other broker may have a question open.
+    pub(super) fn take_question(&mut self, from: BrokerId, log_id: LogId, question: Question) {
+        if self.asked.range((from, LogId(0))..=(from, LogId(u64::MAX))).count() < SHARDS_MAX {
+            self.asked.insert((from, log_id), question);
+        }
     }
 
     pub(super) fn take_answer(&mut self, from: BrokerId, sums: Sums) {

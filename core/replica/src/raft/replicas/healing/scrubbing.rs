@@ -24,6 +24,8 @@ pub(super) struct Scrubber {
     rests_since: Option<Instant>,
     has_passed: bool,
     is_alarmed: bool,
+    /// How often the other shards have found damage.
+    found_elsewhere: u64,
     pass: Option<Pass>,
 }
 
@@ -68,7 +70,20 @@ impl Scrubber {
 impl Replicas {
     /// Sets the pace of the scrubber.
     pub fn set_scrub_rules(&mut self, rules: ScrubRules) {
-        self.healing.scrubber.rules = rules;
+        self.healing.scrubber.rules = ScrubRules { bytes_per_second: self.shard.part_of(rules.bytes_per_second), ..rules };
+    }
+
+    /// The other shards use the same disks, so their new damage begins a pass here too.
+    pub(crate) fn note_damage_elsewhere(&mut self, found: u64) {
+        if core::mem::replace(&mut self.healing.scrubber.found_elsewhere, found) < found {
+            self.healing.scrubber.alarm();
+        }
+    }
+
+    /// Whether a pass of [`Replicas::scrub_now`] runs.
+    #[doc(hidden)]
+    pub fn is_scrub_awaited(&self) -> bool {
+        self.healing.scrubber.pass.as_ref().is_some_and(|pass| pass.read_at.is_none())
     }
 
     /// Begins a pass that reads as fast as it can, in place of a running one. Returns its number.
