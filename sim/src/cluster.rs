@@ -28,6 +28,7 @@ mod remote;
 mod repairs;
 mod room;
 mod round;
+pub(crate) mod shards;
 mod shells;
 mod shuffle;
 mod steps;
@@ -104,6 +105,9 @@ struct Node {
     /// Requests of the tally's clients. The broker gets them after the inputs of the round.
     tally_inbox: Vec<(ConnectionId, tally::Ask)>,
     is_round_due: bool,
+    /// Shard 1, 2 and so on, and their results for the next round.
+    shards: Vec<shards::ShardThread>,
+    from_shards: Vec<ottla_core::broker::FromShard>,
     paused_until: u64,
     /// The time of its work since it last stood still for that.
     owed_us: u64,
@@ -158,6 +162,7 @@ pub(crate) struct Cluster {
     /// For each client, the draw for a bit flip in its next batch with acks=all.
     flip_next: Vec<Option<u64>>,
     is_buggy: bool,
+    pub(crate) shards: shards::ShardCounts,
     pub(crate) processors: processor::Processors,
     pub(crate) aims: aim::Aims,
     pub(crate) repairs: repairs::Repairs,
@@ -182,6 +187,8 @@ impl Cluster {
                 inbox: Vec::new(),
                 tally_inbox: Vec::new(),
                 is_round_due: false,
+                shards: Vec::new(),
+                from_shards: Vec::new(),
                 paused_until: 0,
                 owed_us: 0,
                 aimed: aim::Aimed::default(),
@@ -217,6 +224,7 @@ impl Cluster {
             drop_reply: vec![false; shape.clients + 1],
             flip_next: vec![None; shape.clients],
             is_buggy: true,
+            shards: shards::ShardCounts { range: 1..=1, has_trouble: false },
             processors: Default::default(),
             aims: aim::Aims::default(),
             repairs: repairs::Repairs::default(),
@@ -317,6 +325,18 @@ impl Cluster {
             Event::Round { node, life } => {
                 if self.nodes[node].life == life && self.nodes[node].broker.is_some() {
                     self.round(node);
+                }
+                None
+            }
+            Event::ShardRound { node, life, shard } => {
+                if self.nodes[node].life == life {
+                    self.shard_round(node, shard);
+                }
+                None
+            }
+            Event::FromShard { node, life, results } => {
+                if self.nodes[node].life == life {
+                    self.arrive_from_shard(node, *results);
                 }
                 None
             }

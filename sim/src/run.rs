@@ -211,6 +211,10 @@ impl Run {
         let repairs = crate::cluster::Repairs::of(plan);
         let store = crate::store::SimStore::of(plan);
         let processors = crate::cluster::processor::Processors::of(plan);
+        let shards = crate::cluster::shards::ShardCounts {
+            range: 1..=plan.get(ottla_plan::Setting::ShardsMax),
+            has_trouble: plan.get(ottla_plan::Setting::ShardsPause) > 0,
+        };
         let plan = Prepared::new(plan, mutant)?;
         let seed = plan.seed;
         let vacant = |_| Host { actor: None, waiting: Waiting::Done, connections: SortedMap::new(), broken: SortedMap::new() };
@@ -225,6 +229,7 @@ impl Run {
         }
         cluster.repairs = repairs;
         cluster.store = store;
+        cluster.shards = shards;
         cluster.processors = processors;
         cluster.watch.tiers.topics =
             plan.topics.iter().filter(|topic| topic.is_tiered() && !topic.is_frail).map(|topic| topic.name.clone()).collect();

@@ -87,6 +87,12 @@ impl World {
     /// The same, on the event heap or under madsim.
     #[must_use]
     pub fn hosted_by(host: crate::World, seed: u64, shape: Shape) -> World {
+        World::with_shards(host, seed, shape, 1..=1)
+    }
+
+    /// The same with brokers that draw their number of shards at each start.
+    #[must_use]
+    pub fn with_shards(host: crate::World, seed: u64, shape: Shape, shards: core::ops::RangeInclusive<u64>) -> World {
         let brokers = shape.brokers;
         let mut world = World {
             cluster: Cluster::new(seed, shape, false),
@@ -95,6 +101,7 @@ impl World {
             next: 0,
             is_madsim: host == crate::World::Madsim,
         };
+        world.cluster.shards.range = shards;
         if world.is_madsim {
             world.cluster.use_madsim(false);
         }

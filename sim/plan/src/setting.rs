@@ -215,6 +215,10 @@ settings! {
         "A broker treats so many replicas as a real one treats 512.";
     Starves "end.starve" Flag 0, 0, 1, FAULT,
         "After all other checks, CPU time is short again. Idle partitions must go to sleep, and stay asleep.";
+    ShardsMax "shards.max" Number 1, 1, 16, CALM,
+        "Each start of a simulated broker draws up to so many shards.";
+    ShardsPause "shards.pause" Flag 0, 0, 1, FAULT,
+        "Now and then, one shard pauses, or its messages are late.";
 }
 
 impl Setting {

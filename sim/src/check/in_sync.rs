@@ -24,7 +24,7 @@ const LAG_MS_DEFAULT: u64 = 30_000;
 #[derive(Debug, Default)]
 pub(super) struct Leaderships {
     logs: SortedMap<LogId, Led>,
-    look_at: u64,
+    look_at: [u64; ottla_core::limits::SHARDS_MAX],
 }
 
 #[derive(Debug)]
@@ -66,23 +66,25 @@ impl Led {
 }
 
 impl Watch {
-    /// Checks the ISRs of the partitions that a broker leads, after a round at `now`.
+    /// Checks the ISRs of the partitions that a shard leads, after its round at `now`.
     pub(crate) fn in_sync(
         &mut self,
         now: u64,
-        node: usize,
+        (node, shard): (usize, usize),
         broker: &Broker,
         views: &[LogSeen],
         shape: &Shape,
     ) -> Result<(), Breach> {
-        if now < self.nodes[node].leaderships.look_at {
+        if now < self.nodes[node].leaderships.look_at[shard] {
             return Ok(());
         }
-        self.nodes[node].leaderships.look_at = now + LOOK_US;
+        self.nodes[node].leaderships.look_at[shard] = now + LOOK_US;
         let timeout_ms = shape.raft.tick_ms * shape.raft.election_ticks as u64;
         let setting = shape.settings.iter().rfind(|(name, _)| name == "replica.lag.time.max.ms");
         let lag_ms = setting.and_then(|(_, value)| value.parse().ok()).unwrap_or(LAG_MS_DEFAULT);
-        for view in views.iter().filter(|view| view.is_leader && view.log_id != LogId::CONTROLLER) {
+        for view in views.iter().filter(|view| {
+            view.is_leader && view.log_id != LogId::CONTROLLER && usize::from(broker.shard_of(view.log_id)) == shard
+        }) {
             let led = self.nodes[node].leaderships.logs.get_mut(&view.log_id).filter(|led| led.term == view.term);
             if let Some(due) = led.map(|led| led.advance(now, view.commit, timeout_ms, lag_ms)).filter(|due| *due > Index::BIRTH)
             {
@@ -94,7 +96,7 @@ impl Watch {
 
     fn followers_have(&self, leader: usize, broker: &Broker, view: &LogSeen, due: Index) -> Result<(), Breach> {
         let LogSeen { log_id, term, .. } = *view;
-        let Some(shown) = broker.leadership(log_id).filter(|shown| shown.term == term) else { return Ok(()) };
+        let Some(shown) = broker.leadership_at_source(log_id).filter(|shown| shown.term == term) else { return Ok(()) };
         let committed = self.truth.get(&log_id).and_then(|truth| truth.committed.get(slot(due)));
         let Some((entry, _)) = committed.filter(|(entry, _)| entry.offset_end.0 > 0) else { return Ok(()) };
         let voters = shown.in_sync.iter().filter(|id| broker.members(log_id).is_some_and(|members| members.is_voter(**id)));

@@ -14,6 +14,8 @@ use std::collections::BinaryHeap;
 #[derive(Debug)]
 pub(super) enum Event {
     Round { node: usize, life: u64 },
+    ShardRound { node: usize, life: u64, shard: usize },
+    FromShard { node: usize, life: u64, results: Box<ottla_core::broker::FromShard> },
     Timer { node: usize, life: u64, number: u64 },
     Disk { node: usize, life: u64, id: DiskId, is_written: bool },
     Searched { node: usize, life: u64, token: u64, search: TimeSearch },

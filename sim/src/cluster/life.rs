@@ -69,7 +69,7 @@ impl Cluster {
         this.clock.boot(self.now, this.life);
         let life = this.life;
         let inventory = this.disk.start();
-        let config = self.config(node, life);
+        let (config, shards) = (self.config(node, life), self.draw_shards(node));
         let this = &mut self.nodes[node];
         self.trace.event(self.now, n64(node), 50);
         let now = this.clock.now(self.now);
@@ -80,7 +80,7 @@ impl Cluster {
         let (mut passed_over, mut recovery_points) = (0, 0);
         let mut is_after_index = false;
         let born = catch(|| {
-            let mut recovery = Recovery::new(config, inventory);
+            let mut recovery = Recovery::new(config, inventory).with_shards(shards);
             loop {
                 match recovery.poll() {
                     RecoveryStep::Read { file, position, length, is_from_disk } => {
@@ -113,6 +113,7 @@ impl Cluster {
                 }
                 self.tell(|recorder| recorder.started(node, &broker));
                 self.nodes[node].broker = Some(broker);
+                self.start_shards(node, shards);
                 self.check_start(node, &met);
                 self.start_shell(node);
                 self.outputs = outputs;
@@ -381,6 +382,7 @@ impl Cluster {
             self.start(node);
         }
         for node in 0..self.shape.brokers {
+            self.resume_shards(node);
             for peer in 0..self.shape.brokers {
                 self.sessions_soon(node, peer, 1_000);
             }

@@ -83,11 +83,12 @@ impl Cluster {
             for input in inputs.drain(..) {
                 broker.step(now, input, outputs);
             }
+            this.from_shards.drain(..).for_each(|results| broker.take_from_shard(now, results, outputs));
             for (connection, ask) in asks {
                 broker.ask_tally(now, connection, RequestNumber(0), ask, outputs);
             }
             broker.end_round(now, outputs);
-            checked.check_round(broker);
+            checked.check_shard(broker, 0);
             views.look(broker);
         });
         self.counters.sleeps += broker.sleeps() - sleeps;
@@ -103,12 +104,8 @@ impl Cluster {
             recorder.round_ended(node, broker);
         }
         this.inbox = inputs;
-        let views = &this.views.logs;
-        let verdict = self.watch.decided(views, broker.cluster()).and_then(|()| self.watch.said(node, views));
-        let verdict = verdict.and_then(|()| self.watch.in_sync(self.now, node, broker, views, &self.shape));
-        let verdict = verdict.and_then(|()| self.counts(node));
-        self.judge(verdict);
-        self.look_at_tiers(node);
+        self.check_views(node, 0);
+        self.feed_shards(node);
         self.perform(node);
         self.hand_out(node);
         if self.nodes[node].broker.is_some() {
@@ -117,6 +114,18 @@ impl Cluster {
         self.charge(node, effort);
         self.rebuild_sometimes();
         self.compare_groups_sometimes();
+    }
+
+    /// Checks the logs of a broker after a round of one of its shards.
+    pub(super) fn check_views(&mut self, node: usize, shard: usize) {
+        let this = &self.nodes[node];
+        let Some(broker) = &this.broker else { return };
+        let views = &this.views.logs;
+        let verdict = self.watch.decided(views, broker.cluster()).and_then(|()| self.watch.said(node, views));
+        let verdict = verdict.and_then(|()| self.watch.in_sync(self.now, (node, shard), broker, views, &self.shape));
+        let verdict = verdict.and_then(|()| self.counts(node));
+        self.judge(verdict);
+        self.look_at_tiers(node);
     }
 
     /// For leaders with a new commit: checks the indexes for which they count their voters.

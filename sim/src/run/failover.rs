@@ -3,7 +3,7 @@
 //!
 //! The other phases can't find a follower that sleeps on, because every broker returns soon and wakes it. Here the clients are
 //! silent, and the simulator waits until the partitions sleep. It then kills the broker of a leader, which breaks its connections,
-//! or pauses it, which only stops its pulses. Each sleeping partition that this broker led must elect another leader. The broker
+//! or pauses it or one shard, which only stops its pulses. Each sleeping partition that this broker led must elect another leader. The broker
 //! then returns, and all replicas must become equal again.
 
 use super::{RECOVERY_US, Run};
@@ -39,14 +39,26 @@ impl Run {
             return;
         }
         let mut dice = draw(self.cluster.seed, Stream::Checks, &[0, 7]);
-        let (_, victim) = *dice.pick(&sleeping);
-        let logs: SortedSet<LogId> = sleeping.iter().filter(|(_, leader)| *leader == victim).map(|(log_id, _)| *log_id).collect();
+        let (chosen, victim) = *dice.pick(&sleeping);
+        let mut logs: SortedSet<LogId> =
+            sleeping.iter().filter(|(_, leader)| *leader == victim).map(|(log_id, _)| *log_id).collect();
         let failover_us = TIMEOUTS_MAX * timeout_us + SLACK_US;
         let is_killed = dice.chance(1, 2);
-        let fate = if is_killed { "is killed" } else { "hangs" };
+        let shard_of = |log_id: LogId| self.cluster.broker(victim).map_or(0, |broker| usize::from(broker.shard_of(log_id)));
+        let shard = if is_killed || dice.chance(1, 4) { 0 } else { shard_of(chosen) };
+        logs.retain(|log_id| shard == 0 || shard_of(*log_id) == shard);
+        let fate = if is_killed {
+            "is killed"
+        } else if shard > 0 {
+            "has a shard that hangs"
+        } else {
+            "hangs"
+        };
         self.cluster.trace.fault(self.cluster.now, Some(victim), format!("broker {victim} {fate} while its partitions sleep"));
         if is_killed {
             self.cluster.crash(victim, CrashKind::Kill, None);
+        } else if shard > 0 {
+            self.cluster.pause_shard(victim, shard, failover_us + RECOVERY_US);
         } else {
             self.cluster.pause(victim, failover_us + RECOVERY_US);
         }

@@ -104,6 +104,11 @@ impl Recorder {
         self.lives.entry(node).or_default().next.inputs.push(number);
     }
 
+    /// The results of another shard's round reach shard 0. They follow from the input that it has passed on.
+    pub(crate) fn shard_reported(&mut self, node: usize) {
+        self.lives.entry(node).or_default().next.inputs.extend(self.context);
+    }
+
     fn frame_arrives(&mut self, from: usize, node: usize, frame: &[u8]) {
         let frame = frames::describe(frame, &self.names);
         let text = format!("{} receives from {} {}", broker(node), broker(from), frame.text);
