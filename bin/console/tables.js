@@ -13,6 +13,14 @@ export const BrokerState = ({ broker }) => html`<${Badge} kind=${brokerTone(brok
 export const Disk = ({ total_bytes: total, usable_bytes: free }) => (total > 0
   ? html`${bytes(free)} free<meter aria-label="Used part of the disk" value=${1 - free / total} />` : '–');
 
+// One bar for each shard, and the figure of the busiest. An older broker sends none.
+function Shards({ busy }) {
+  if (!busy?.length) return '–';
+  const label = busy.map((percent, shard) => `Shard ${shard}: ${percent}%`).join(', ');
+  return html`${Math.max(...busy)}%<span class="shards" role="img" aria-label=${label} title=${label}>
+    ${busy.map((percent) => html`<span style=${{ backgroundSize: `100% ${percent}%` }} />`)}</span>`;
+}
+
 export const Brokers = ({ cluster }) => html`<${Table} label="Brokers" rows=${cluster?.brokers} rowKey=${(b) => b.id}
   rowClass=${(b) => brokerTone(b) !== 'ok' && brokerTone(b)} columns=${[
     { label: 'Broker', class: 'tight', cell: (b) => html`<a href=${link(['brokers', b.id])}>Broker ${b.id}</a>${b.id === cluster.controller && html`<${Badge}>Controller<//>`}` },
@@ -21,6 +29,7 @@ export const Brokers = ({ cluster }) => html`<${Table} label="Brokers" rows=${cl
     cluster?.brokers.some((b) => b.rack) && { label: 'Rack', cell: (b) => b.rack ?? '–' },
     { label: 'Version', cell: (b) => b.version ?? '–' },
     { label: 'Up for', num: true, cell: (b) => seconds(b.uptime_seconds) },
+    { label: 'Busy', num: true, cell: (b) => html`<${Shards} busy=${b.shards_busy_percent} />` },
     { label: 'Leads', num: true, cell: (b) => count(b.leaders) },
     { label: 'Replicas', num: true, cell: (b) => count(b.replicas) },
     { label: 'Size', num: true, cell: (b) => bytes(b.bytes) },

@@ -33,8 +33,11 @@ use ottla_core::error::Fatal;
 use ottla_core::input::Input;
 use ottla_core::output::Outputs;
 use ottla_core::{Broker, BrokerConfig, Recovery};
-use ottla_net::{ClientLimits, Ended, Event, Host, Inbox, Node, NodeSettings, PeerBook, Topology, Unproven, identity_at};
+use ottla_net::{
+    ClientLimits, Ended, Event, Host, Inbox, Node, NodeSettings, PeerBook, ShardTimes, Topology, Unproven, identity_at,
+};
 use ottla_shell::remote_store::StoreThreads;
+use ottla_shell::shard_threads::{ShardThreads, default_shards};
 use slog::{Logger, error, info, o, warn};
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -260,7 +263,12 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), Failure> {
     config.security.first_users.extend(crate::first_users::read(&node.data)?);
     let journal =
         Journal::start(&node.data[0], node.broker.0).map_err(|error| format!("The events thread can't start: {error}."))?;
-    let (layout, mut broker) = recover(&host, &config, &mut folders, (log, &journal)).inspect_err(|reason| {
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    let shards = if node.profile.is_broker { node.shards.unwrap_or_else(|| default_shards(cores)) } else { 1 };
+    let shard_times = ShardTimes::new(shards);
+    let shard_threads =
+        ShardThreads::start(&host, &inbox, &shard_times).map_err(|error| format!("A shard's thread can't start: {error}."))?;
+    let (layout, mut broker) = recover(&host, (&config, shards), &mut folders, (log, &journal)).inspect_err(|reason| {
         journal.tell(Event::Halted { detail: reason.clone() });
         journal.finish();
     })?;
@@ -268,8 +276,7 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), Failure> {
     broker.0.set_plain_users(crate::configuration::plain_passwords(&node).into_iter().map(|(name, _)| name));
     let handles = handles_max();
     // With few cores, waking another thread costs more than it saves.
-    let has_spare_cores = std::thread::available_parallelism().is_ok_and(|cores| cores.get() > 2);
-    let has_threads = node.disk_threads.unwrap_or(has_spare_cores || node.data.len() > 1);
+    let has_threads = node.disk_threads.unwrap_or(cores > 2 || node.data.len() > 1);
     let disk =
         Folders::start(folders.specs, &layout, inbox.clone(), (handles / HANDLES_FOR_FILES, node.disk_reserve), log.clone())
             .and_then(|disk| if has_threads { disk.with_threads() } else { Ok(disk) })
@@ -308,12 +315,13 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), Failure> {
         log: shell.log.clone(),
         audit: shell.audit.clone(),
     };
-    let history = History { journal: journal.clone(), series: Series::default() };
+    let history = History { journal: journal.clone(), series: Series::of_shards(shard_times.clone()) };
     let remote = StoreThreads::start(shell.remote, inbox.clone());
     let remote = remote.map_err(|error| format!("The threads of the remote store can't start: {error}."))?;
     let running = Node::start_in((topology, inter_broker), host.clone(), broker, disk, (inbox, receiver), settings)
         .with_stores(crate::tls::DynamicStores::new(&node, &credentials, log))
         .with_remote_store(remote)
+        .with_shards(shard_threads, shard_times)
         .with_timeline(journal.keeper());
     let urls = [("metrics", http.metrics_url()), ("console", http.console_url()), ("registry", http.registry_url())];
     // Also without a console of its own: the console of another broker asks this one.
@@ -458,7 +466,7 @@ fn broker_config(node: &NodeConfiguration, cluster_id: &str, seed: u64) -> Broke
 /// Recovers the broker's state from the data folders. Begins again without a further folder that can't be read.
 fn recover(
     host: &TokioHost,
-    config: &BrokerConfig,
+    (config, shards): (&BrokerConfig, usize),
     folders: &mut DataFolders,
     (log, journal): (&Logger, &Journal),
 ) -> Result<(Layout, (Broker, Outputs)), String> {
@@ -466,7 +474,7 @@ fn recover(
     let attempt = |folders: &DataFolders| {
         let (layout, inventory) = folders.replay_and_scan(log)?;
         let mut disk = FoundDisk::settle(&layout, &inventory)?;
-        let mut recovery = Recovery::new(config.clone(), inventory);
+        let mut recovery = Recovery::new(config.clone(), inventory).with_shards(shards);
         let outcome = disk.recover(&mut recovery, Recovery::poll, Recovery::read_done)?;
         Ok(outcome.map(|()| (layout, recovery)))
     };
@@ -484,7 +492,7 @@ fn recover(
     let bytes: u64 = broker.logs().map(|(_, log)| log.bytes()).sum();
     let segments: usize = broker.logs().map(|(_, log)| log.segments()).sum();
     let (logs, took_ms) = (broker.logs().count() as u64, u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX));
-    info!(log, "logs recovered"; "took_ms" => took_ms, "bytes" => bytes, "segments" => segments, "logs" => logs);
+    info!(log, "logs recovered"; "shards" => shards, "took_ms" => took_ms, "bytes" => bytes, "segments" => segments, "logs" => logs);
     journal.tell(Event::Started { version: env!("CARGO_PKG_VERSION"), logs, bytes, took_ms });
     Ok((layout, (broker, first)))
 }

@@ -62,6 +62,7 @@ mod schema_tool;
 mod secure_client;
 mod secured;
 mod security_init;
+mod shards;
 mod share_tools;
 mod sql;
 mod stop;

@@ -8,7 +8,7 @@ use crate::tls::eventually;
 #[test]
 fn records_codecs_and_metrics_cross_the_threads() {
     let at = format!("127.0.0.1:{}", free_port());
-    let broker = Broker::start_set("threads", &format!("num.network.threads=3\nottla.metrics.listener={at}\n"));
+    let broker = Broker::start_set("threads", &format!("num.network.threads=3\nottla.shards=2\nottla.metrics.listener={at}\n"));
     broker.print(&["topic", "create", "t", "--partitions", "1", "--config", "compression.type=zstd"]);
     // A retry would count as a request.
     broker.wait_for_leaders();
@@ -21,7 +21,7 @@ fn records_codecs_and_metrics_cross_the_threads() {
     assert!(value(&page, "kafka_log_log_size{topic=\"t\",partition=\"0\"}") < 50_000.0, "each thread knows the topic's codec");
     assert_eq!(value(&page, "kafka_network_requestmetrics_totaltimems_count{request=\"Produce\"}"), 6.0);
     assert!(value(&page, "ottla_received_bytes_total") > 600_000.0);
-    assert_eq!(page.matches("\nottla_thread_cpu_seconds_total{").count(), 4, "{page}");
+    assert_eq!(page.matches("\nottla_thread_cpu_seconds_total{").count(), 5, "{page}");
 }
 
 #[test]

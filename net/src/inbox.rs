@@ -7,10 +7,12 @@
 //!   connections.
 //! - Messages from other brokers: [`crate::limits::PEER_UNREAD_BYTES_MAX`].
 //! - Completions of the disk and the remote store: only those of operations that the broker has issued.
+//! - Results of other shards: those of the inputs above, and of their timers.
 //! - Requests for metrics or ACLs: each reader waits for its answer.
 
 use crate::metrics::{Glance, Look, NodeMetrics};
 use futures_channel::{mpsc, oneshot};
+use ottla_core::broker::FromShard;
 use ottla_core::disk::{DiskDone, DiskStage};
 use ottla_core::ids::DiskId;
 use ottla_core::input::Input;
@@ -26,6 +28,8 @@ pub(crate) enum Fact {
     Inputs(Vec<Input>),
     /// Appends that one fsync has made durable. They share one entry, one wake-up and one round.
     Durable(Vec<DiskId>),
+    /// The results of another shard's round.
+    Shard(FromShard),
     /// A request for the node's metrics.
     Look(Look),
     /// The same, after the broker has measured the lag of its groups.
@@ -68,6 +72,11 @@ impl Inbox {
     pub fn send_durable(&self, ids: Vec<DiskId>) {
         let _ = self.0.unbounded_send(Fact::Durable(ids));
     }
+    /// Passes the results of a round of another shard.
+    pub fn send_from_shard(&self, results: FromShard) {
+        let _ = self.0.unbounded_send(Fact::Shard(results));
+    }
+
     /// A reader of the node's metrics.
     #[must_use]
     pub fn lookout(&self) -> Lookout {
@@ -116,7 +125,7 @@ impl InboxReceiver {
                 Fact::Input(input) => return Some(input),
                 Fact::Durable(ids) => self.1 = Vec::from_iter(ids.into_iter().map(durable)).into_iter(),
                 Fact::Inputs(inputs) => self.1 = inputs.into_iter(),
-                Fact::Look(_) | Fact::Scrape(_) | Fact::Acls(..) => {}
+                Fact::Shard(_) | Fact::Look(_) | Fact::Scrape(_) | Fact::Acls(..) => {}
             }
         }
     }

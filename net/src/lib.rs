@@ -54,7 +54,7 @@ pub use inbox::{Inbox, InboxReceiver, Lookout};
 pub use metrics::{ClientMetrics, DiskMetrics, Glance, NodeMetrics, PeerMetrics};
 #[doc(hidden)]
 pub use node::OpenControllers;
-pub use node::{Ended, Machine, Node, NodeSettings, RemoteStore, Stores};
+pub use node::{Ended, Machine, Node, NodeSettings, RemoteStore, ShardRunner, ShardTimes, Stores};
 pub use peer::{Gateway, GatewaySettings, PeerBook, Peers, Question, Ticket, identity_at};
 pub use reception::{Passwords, Reception, ReceptionSettings};
 pub use schema_check::{SCHEMA_PREFIX_BYTES, SchemaDirectory, SchemaUse, Subjects, schema_id};

@@ -172,6 +172,8 @@ pub(crate) struct Watch {
     pub(crate) looks: Vec<Look>,
     /// Answered when the lag of groups is measured.
     pub(crate) scrapes: Vec<Look>,
+    /// Answered when the other shards have sent their figures.
+    pub(crate) surveyed: Vec<Look>,
     /// The sums over all replicas, and when they expire.
     pub(crate) totals: (ReplicaTotals, Instant),
 }

@@ -11,6 +11,7 @@ mod look;
 mod machine;
 mod open_controllers;
 mod remote;
+mod shards;
 mod start;
 mod stop;
 mod stores;
@@ -18,6 +19,7 @@ mod stores;
 pub use machine::Machine;
 pub use open_controllers::OpenControllers;
 pub use remote::RemoteStore;
+pub use shards::{ShardRunner, ShardTimes};
 pub use start::NodeSettings;
 pub use stores::Stores;
 
@@ -52,6 +54,7 @@ pub struct Node<H: Host, M = Box<Broker>> {
     broker: M,
     disk: H::Disk,
     remote: Box<dyn RemoteStore>,
+    shards: Option<(Box<dyn ShardRunner>, ShardTimes)>,
     inbox: InboxReceiver,
     alarm: alarm::Alarm,
     clients: Shards,
@@ -103,6 +106,7 @@ impl<H: Host, M: Machine> Node<H, M> {
                 Fact::Input(input) => self.take_in(now, input),
                 Fact::Inputs(inputs) => taken += self.take_all(now, inputs.into_iter()),
                 Fact::Durable(ids) => taken += self.take_all(now, ids.into_iter().map(crate::inbox::durable)),
+                Fact::Shard(results) => self.broker.take_from_shard(now, results, &mut self.outputs),
                 Fact::Look(sender) => self.watch.looks.push(sender),
                 Fact::Scrape(look) => self.scrape(now, look),
                 Fact::Acls(known, reader) => self.show_acls(known, reader),
@@ -117,13 +121,18 @@ impl<H: Host, M: Machine> Node<H, M> {
         self.tell_stores();
         if self.broker.needs_round_time() {
             let after = self.host.now();
-            self.broker.round_took(after, after.monotonic.since_us(now.monotonic).div_ceil(taken.max(1) as u64));
+            let elsewhere = self.shards.as_ref().map_or(0, |(_, times)| times.us_per_input_elsewhere());
+            self.broker.round_took(after, elsewhere + after.monotonic.since_us(now.monotonic).div_ceil(taken.max(1) as u64));
         }
         crate::audit::write(&self.audit, self.broker.take_audit(now));
         self.chronicle.round_with_repairs(&mut self.broker, now, || self.disk.folders());
+        self.feed_shards();
         let ended = self.hand_out();
         self.chronicle.take().for_each(&mut self.timeline);
         self.show_all();
+        if let Some((_, times)) = &self.shards {
+            times.note_round(0, 0, self.host.now().monotonic.since_us(now.monotonic));
+        }
         ended
     }
 

@@ -33,6 +33,7 @@ function Broker({ id, tab = 'partitions', query }) {
     ${broker && (tab === 'settings' ? html`<${Settings} settings=${broker.settings} />` : tab === 'folders' ? html`<${Folders} folders=${broker.folders} />` : html`
       <${Facts} items=${[['Leads', count(broker.leaders)], ['Replicas', count(broker.replicas)], ['Size', bytes(broker.bytes)],
         ['Up for', seconds(broker.uptime_seconds)], ['Version', broker.version ?? '–'], broker.rack && ['Rack', broker.rack]]} />
+      ${broker.shards_busy_percent && html`<${Facts} items=${broker.shards_busy_percent.map((percent, shard) => ['Shard ' + shard, percent + '% busy'])} />`}
       <${PartitionList} broker=${id} query=${query} />`)}<//>`;
 }
 

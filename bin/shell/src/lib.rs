@@ -35,3 +35,4 @@ pub mod trouble;
 #[cfg(test)]
 use ottla_system::scratch;
 use ottla_system::{datetime, entropy, http_client, platform, text_file};
+pub mod shard_threads;

@@ -16,6 +16,9 @@ use std::time::{Duration, Instant};
 /// The program.
 pub const OTTLA: &str = env!("CARGO_BIN_EXE_ottla");
 
+/// The only setting that brokers take from the environment of the tests.
+const SHARDS_VARIABLE: &str = "KAFKA_OTTLA_SHARDS";
+
 /// A process that ends with its test.
 pub struct Process(pub Child);
 
@@ -85,6 +88,9 @@ impl Broker {
         std::fs::write(&config, text).expect("the temporary folder is writable");
         let log = std::fs::File::create(folder.join("broker.log")).expect("the temporary folder is writable");
         let mut start = ottla();
+        if text.contains("ottla.shards") {
+            start.env_remove(SHARDS_VARIABLE);
+        }
         start
             .args(["serve", "--config"])
             .arg(&config)
@@ -269,7 +275,9 @@ pub fn without_settings(command: &mut Command) {
     hold_default_metrics_port();
     for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("KAFKA_") || name == "CLUSTER_ID")
     {
-        command.env_remove(name);
+        if name != SHARDS_VARIABLE {
+            command.env_remove(name);
+        }
     }
     command.env_remove("OTTLA_CLIENT_CONFIG").env_remove("OTTLA_REGISTRY");
 }

@@ -86,6 +86,9 @@ impl HttpPorts {
         }
         if let Some((metrics, _)) = &self.metrics {
             metrics.show_open_controllers(here.open_controllers.clone());
+            if let Some(times) = here.history.series.shard_times() {
+                metrics.show_shards(times);
+            }
             metrics.running(lookout.clone(), counted);
         }
         here.sql = SqlServer::of(node)?;

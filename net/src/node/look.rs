@@ -16,7 +16,7 @@ impl<H: Host, M: Machine> Node<H, M> {
     /// Lets a reader wait until the broker has measured the lag of its groups.
     pub(super) fn scrape(&mut self, now: Now, look: Look) {
         self.broker.measure_group_lag(now);
-        self.remote.show(self.broker.remote_metrics(now));
+
         self.watch.scrapes.push(look);
     }
 
@@ -33,8 +33,28 @@ impl<H: Host, M: Machine> Node<H, M> {
         if !self.broker.is_measuring_group_lag() {
             self.watch.looks.append(&mut self.watch.scrapes);
         }
-        for look in self.watch.end_round() {
-            self.show(look);
+        let mut looks = self.watch.end_round();
+        if looks.is_empty() && self.watch.surveyed.is_empty() {
+            return;
+        }
+        looks.extract_if(.., |look| matches!(look, Look::Sums(_))).for_each(|look| self.show(look));
+        self.show_surveyed();
+        if self.broker.is_surveying() {
+            // These wait for the next survey. While a shard hangs, their readers give up, as if this loop did.
+            looks.retain(|look| !matches!(look, Look::All(reader) if reader.is_canceled()));
+            self.watch.looks = looks;
+        } else if !looks.is_empty() {
+            self.watch.surveyed = looks;
+            self.broker.survey_shards();
+            self.feed_shards();
+            self.show_surveyed();
+        }
+    }
+
+    fn show_surveyed(&mut self) {
+        if !self.broker.is_surveying() && !self.watch.surveyed.is_empty() {
+            self.remote.show(self.broker.remote_metrics(self.host.now()));
+            std::mem::take(&mut self.watch.surveyed).into_iter().for_each(|look| self.show(look));
         }
     }
 

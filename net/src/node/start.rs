@@ -102,6 +102,7 @@ impl<H: Host, M: Machine> Node<H, M> {
             chronicle,
             audit: settings.audit,
             stores: None,
+            shards: None,
             open_controllers: Default::default(),
             timeline: Box::new(|_| ()),
         }

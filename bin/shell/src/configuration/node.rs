@@ -20,6 +20,7 @@ use ottla_core::broker::{Balancer, Upkeep};
 use ottla_core::config::broker_setting;
 use ottla_core::controller::Profile;
 use ottla_core::ids::BrokerId;
+use ottla_core::limits::SHARDS_MAX;
 use ottla_core::limits::{FOLDERS_MAX, LISTENERS_MAX};
 use ottla_core::raft::ScrubRules;
 use ottla_core::random::keyed;
@@ -123,6 +124,8 @@ pub struct NodeConfiguration {
     pub disk_reserve: u64,
     /// `ottla.disk.threads.enable`, if it is set.
     pub disk_threads: Option<bool>,
+    /// `ottla.shards`, if it is set.
+    pub shards: Option<usize>,
     /// `ottla.journal.bytes`.
     pub journal_bytes: usize,
     /// The settings that begin with `ottla.scrub.`.
@@ -166,6 +169,8 @@ impl NodeConfiguration {
         let console = ConsoleSettings::read(counting).map_err(|(name, sentence)| reader.note(name, sentence));
         let http = HttpSettings::read(counting).map_err(|(name, sentence)| reader.note(name, sentence));
         let disk_reserve = reader.disk_reserve();
+        let count = |text: &str| text.parse().ok().filter(|count| (1..=SHARDS_MAX).contains(count)).map(Some);
+        let shards = reader.choice(super::own::SHARDS, None, &format!("a number from 1 to {SHARDS_MAX}"), count);
         let disk_threads = reader.choice(DISK_THREADS, None, "true or false", |text| text.parse().ok().map(Some));
         let journal_bytes = reader.journal_bytes();
         let scrub = reader.scrub();
@@ -218,6 +223,7 @@ impl NodeConfiguration {
             http: http.unwrap_or_default(),
             disk_reserve: disk_reserve.unwrap_or_default(),
             disk_threads: disk_threads.flatten(),
+            shards: shards.flatten(),
             journal_bytes: journal_bytes.unwrap_or_default(),
             scrub: scrub.unwrap_or_default(),
             settings: others.map(|entry| (entry.name.clone(), entry.value.clone())).collect(),

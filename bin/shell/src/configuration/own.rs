@@ -44,6 +44,9 @@ pub const JOURNAL_BYTES: &str = "ottla.journal.bytes";
 /// Whether each data folder has a thread for its writes.
 pub const DISK_THREADS: &str = "ottla.disk.threads.enable";
 
+/// The number of threads among which a broker divides its partitions.
+pub const SHARDS: &str = "ottla.shards";
+
 /// The pace of the scrubber.
 pub const SCRUB_RATE: &str = "ottla.scrub.bytes.per.second";
 /// The scrubber's rest between two passes.
@@ -84,7 +87,7 @@ pub const REMOTE_STORAGE: &str = "ottla.remote.storage";
 pub const AUDIT_FILE: &str = "ottla.audit.log.file";
 
 /// All settings of Ottla.
-pub const OWN_SETTINGS: [OwnSetting; 42] = [
+pub const OWN_SETTINGS: [OwnSetting; 43] = [
     setting(
         CLUSTER_ID,
         None,
@@ -117,6 +120,12 @@ pub const OWN_SETTINGS: [OwnSetting; 42] = [
         DISK_RESERVE,
         Some("67108864"),
         "Free bytes on the volume of log.dirs. With less, the broker refuses new records, so that metadata and elections have space.",
+    ),
+    setting(
+        SHARDS,
+        None,
+        "Threads among which the broker divides its partitions, from 1 to 16. The default is half of the cores that it may use, at \
+         most 8.",
     ),
     setting(
         DISK_THREADS,

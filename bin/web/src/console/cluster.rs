@@ -83,6 +83,7 @@ fn show(node: &Node, nodes: &Nodes, survey: &Survey, outlook: &Outlook) -> Value
         "leaders": survey.partitions().filter(|partition| partition.leader == Some(node.id)).count(),
         "replicas": survey.partitions().filter(|partition| partition.replicas.contains(&node.id)).count(),
         "bytes": reported("bytes"),
+        "shards_busy_percent": reported("shards_busy_percent"),
         "disk": node.report.as_ref().and(outlook.disks.get(&node.id)),
     })
 }

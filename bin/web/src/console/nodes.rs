@@ -167,6 +167,7 @@ pub fn report(call: &mut Call) -> Result<Reply, Refusal> {
         "problem": disk_problem(&node),
         "open_controllers": call.here().open_controllers.ids().iter().map(|id| id.0).collect::<Value>(),
         "bytes": bytes,
+        "shards_busy_percent": call.here().history.series.shards_busy_percent(),
         "ends": ends,
     })))
 }

@@ -9,6 +9,7 @@ mod figures;
 mod journal;
 mod ring;
 mod series;
+mod shard_load;
 
 pub use figures::{Combine, FIGURES, Figure};
 pub use journal::Journal;

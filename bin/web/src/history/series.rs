@@ -6,13 +6,14 @@
 //! Invariant: the broker keeps at most [`SECONDS_MAX`] samples of its metrics, one for each second of the last hour.
 
 use super::figures::{Combine, FIGURES, Reading};
+use super::shard_load::ShardLoad;
 use crate::datetime::now_ms;
 use crate::disk::Flushes;
-use ottla_net::Lookout;
+use ottla_net::{Lookout, ShardTimes};
 use std::collections::VecDeque;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::runtime::Handle;
 
 /// Seconds that a broker keeps.
@@ -23,9 +24,22 @@ type Sample = (i64, [f64; FIGURES.len()]);
 
 /// The samples; cheap to clone.
 #[derive(Clone, Debug, Default)]
-pub struct Series(Arc<Mutex<VecDeque<Sample>>>);
+pub struct Series(Arc<Shared>);
+
+#[derive(Debug, Default)]
+struct Shared {
+    samples: Mutex<VecDeque<Sample>>,
+    shard_times: Option<ShardTimes>,
+    shard_load: Mutex<ShardLoad>,
+}
 
 impl Series {
+    /// A series that also samples how busy these shards are.
+    #[must_use]
+    pub fn of_shards(times: ShardTimes) -> Series {
+        Series(Arc::new(Shared { shard_times: Some(times), ..Shared::default() }))
+    }
+
     /// Starts the thread, which ends with the broker's loop.
     pub fn sample(&self, lookout: Lookout, runtime: Handle, flushes: Flushes, folders: Vec<PathBuf>) -> std::io::Result<()> {
         let series = self.clone();
@@ -38,6 +52,9 @@ impl Series {
                     series.push((now_ms() / 1000, values));
                 }
                 before = Some(now);
+                if let Some(times) = series.shard_times() {
+                    series.shard_load().note(Instant::now(), times.busy_us().collect());
+                }
                 // All brokers read at the same moments: just after each full second.
                 std::thread::sleep(Duration::from_millis(1001 - now_ms().unsigned_abs() % 1000));
             }
@@ -58,6 +75,19 @@ impl Series {
         steps.into_iter().map(|step| step.map(|(sum, samples)| sum / samples)).collect()
     }
 
+    pub(crate) fn shard_times(&self) -> Option<&ShardTimes> {
+        self.0.shard_times.as_ref()
+    }
+
+    /// The part of the last seconds that each shard spent in rounds.
+    pub(crate) fn shards_busy_percent(&self) -> Option<Vec<u64>> {
+        self.shard_load().percents()
+    }
+
+    fn shard_load(&self) -> MutexGuard<'_, ShardLoad> {
+        self.0.shard_load.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     fn push(&self, sample: Sample) {
         let mut samples = self.samples();
         // The wall clock may have gone back.
@@ -67,7 +97,7 @@ impl Series {
     }
 
     fn samples(&self) -> MutexGuard<'_, VecDeque<Sample>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.samples.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

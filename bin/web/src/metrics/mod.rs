@@ -15,6 +15,7 @@ pub mod health;
 mod page;
 pub mod process;
 mod remote;
+mod shards;
 mod shares;
 mod volumes;
 
@@ -30,7 +31,7 @@ use health::Verdict;
 use hyper::body::Incoming;
 use hyper::header::{ALLOW, AUTHORIZATION, CONTENT_TYPE, HeaderValue, WWW_AUTHENTICATE};
 use hyper::{Method, Request, Response, StatusCode};
-use ottla_net::{Lookout, NodeMetrics, OpenControllers};
+use ottla_net::{Lookout, NodeMetrics, OpenControllers, ShardTimes};
 use std::io;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -70,6 +71,7 @@ struct Shared {
     guard: Guard,
     logins_failed: AtomicU64,
     open_controllers: OnceLock<OpenControllers>,
+    shard_times: OnceLock<ShardTimes>,
 }
 
 #[derive(Clone)]
@@ -102,6 +104,7 @@ impl Metrics {
             guard,
             logins_failed: AtomicU64::new(0),
             open_controllers: OnceLock::new(),
+            shard_times: OnceLock::new(),
         };
         let metrics = Metrics(Arc::new(shared));
         server.serve(listener, metrics.0.guard.tls.clone(), metrics.clone())?;
@@ -115,6 +118,10 @@ impl Metrics {
 
     pub(crate) fn show_open_controllers(&self, controllers: OpenControllers) {
         self.0.open_controllers.get_or_init(|| controllers);
+    }
+
+    pub(crate) fn show_shards(&self, times: &ShardTimes) {
+        self.0.shard_times.get_or_init(|| times.clone());
     }
 
     async fn look(&self, ask: impl AsyncFnOnce(&Lookout) -> Option<NodeMetrics>) -> Seen {
@@ -169,6 +176,9 @@ impl Metrics {
         own.single("ottla_http_logins_failed_total", Kind::Counter, "HTTP requests with a wrong name or password.", failed);
         let help = "Controllers that admit any program as a broker, although this broker checks its clients.";
         own.single("ottla_open_controllers", Kind::Gauge, help, self.0.open_controllers.get().map_or(0, |open| open.ids().len()));
+        if let Some(times) = self.0.shard_times.get() {
+            shards::write(times, &mut own);
+        }
         counted.volumes.write(node.broker.damage.replicas_lost > 0, &mut own);
         let mut response = Body::text(StatusCode::OK, page + &own.into_text());
         response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(exposition::CONTENT_TYPE));

@@ -56,10 +56,11 @@ fn seconds(ticks: u64) -> String {
     format!("{}.{:02}", ticks / in_a_second, ticks % in_a_second)
 }
 
-/// The ticks of the main thread, which decides, and of the network threads. Other threads come and go, so their sums would fall.
+/// The ticks of the main thread, the other shards and the network threads. Other threads come and go, so their sums would fall.
 fn thread_ticks() -> BTreeMap<String, u64> {
-    let lasting =
-        platform::thread_ticks().into_iter().filter(|(name, _)| name.as_ref().is_none_or(|name| name.starts_with("network-")));
+    let lasting = platform::thread_ticks()
+        .into_iter()
+        .filter(|(name, _)| name.as_ref().is_none_or(|name| name.starts_with("network-") || name.starts_with("shard-")));
     lasting.map(|(name, ticks)| (name.unwrap_or_else(|| "core".to_owned()), ticks)).collect()
 }
 
