@@ -69,12 +69,14 @@ lane_confluent() {
 
 # Every client with every other. A client that can't be installed is SKIPPED, and the lane's line in the table names it.
 lane_clients() {
+  use_shards 4
   need_binary
   with_reason python3 tests/lanes/pairs.py
 }
 
 # The same clients over TLS, each with a login and ACLs.
 lane_logins() {
+  use_shards 1
   need_binary
   with_reason python3 tests/lanes/logins.py
 }
@@ -127,24 +129,28 @@ lane_console() {
 # Every kind of real fault against every workload, in two rounds: with three brokers and with five. Needs root.
 # All changes meet the same faults, as they meet the same seeds of the simulator. JEPSEN_SEED draws others.
 lane_jepsen() {
+  use_shards 4
   need_confluent
   KAFKA_OTTLA_DISK_THREADS_ENABLE=true jepsen run --minutes "${JEPSEN_MINUTES:-2}" --seed "${JEPSEN_SEED:-1980198848}"
 }
 
 # Kills brokers and members of consumer groups.
 lane_groups() {
+  use_shards 4
   need_confluent
   need_binary && "$VENV/bin/python" jepsen/groups.py
 }
 
 # Replaces all brokers and controllers under load.
 lane_elastic() {
+  use_shards 1
   need_confluent
   need_binary && "$VENV/bin/python" jepsen/elastic.py
 }
 
 # Kills brokers and programs with transactions. Without Java, only the programs with librdkafka run.
 lane_once() {
+  use_shards 4
   need_confluent
   need_binary
   with_reason "$VENV/bin/python" jepsen/once.py
@@ -158,6 +164,7 @@ lane_strangers() {
 
 # Replaces certificates under load, and attacks every port inside TLS. HOSTILE_SOCKETS=10000 and more HOSTILE_FRAMES are the long form.
 lane_secure() {
+  use_shards 4
   need_confluent
   need_binary
   need_tests
@@ -166,6 +173,7 @@ lane_secure() {
 
 # Instructions, allocations and system calls of a small produce request, against tests/golden/costs.tsv.
 lane_costs() {
+  use_shards 1
   need_valgrind || { reason="valgrind is not installed and apt-get can't install it"; return 77; }
   need_binary
   with_reason python3 tests/lanes/costs.py

@@ -75,6 +75,7 @@ lane_sqlflink() {
 
 # Tiered storage in a real S3 server, which goes away and comes back. Also shows that its benchmark works.
 lane_tiered() {
+  use_shards 4
   need_kcat
   name_binary
   with_reason python3 tests/lanes/tiered.py && python3 tests/lanes/tiered_speed.py --megabytes 20 --repeats 1
@@ -111,6 +112,7 @@ lane_share() {
 
 # Every kind of real fault against a share group. Needs root.
 lane_share_faults() {
+  use_shards 4
   draw_seed
   jepsen share --minutes "${JEPSEN_MINUTES:-10}" --seed "$SEED"
 }
@@ -169,19 +171,20 @@ lane_rolling() {
 lane_upgrade() {
   need_confluent
   need_binary
-  if [ -n "${OTTLA_RELEASED:-}" ]; then
-    "$VENV/bin/python" jepsen/elastic.py --previous "$OTTLA_RELEASED"
-    return
-  fi
-  local release source
+  local release
   for release in "$NEWEST_RELEASE" "$FIRST_RELEASE"; do
-    source=$TARGET/ci/$release
-    mkdir -p "$source"
-    git archive "$release" | tar x -C "$source"
-    (cd "$source" && CARGO_PROFILE_RELEASE_OPT_LEVEL=1 CARGO_PROFILE_RELEASE_DEBUG=false \
-      cargo build --release --locked -p ottla --target-dir target)
-    "$VENV/bin/python" jepsen/elastic.py --previous "$source/target/release/ottla"
+    need_release "$release"
+    "$VENV/bin/python" jepsen/elastic.py --previous "$RELEASED"
+    [ -z "${OTTLA_RELEASED:-}" ] || break
   done
+}
+
+# Rolls a cluster under load through 1, 4 and 2 shards, beside a broker of a release without shards. OTTLA_RELEASED names its binary.
+lane_shards() {
+  need_confluent
+  need_binary
+  need_release "$RELEASE_BEFORE_SHARDS"
+  "$VENV/bin/python" jepsen/shards.py "$RELEASED"
 }
 
 # The guard of the released Rust interface fails for each kind of change that would break a program.
@@ -198,6 +201,7 @@ lane_dist() {
 
 # The lane `jepsen` with other faults, and for longer. Needs root.
 lane_jepsen_seeds() {
+  use_shards 1
   need_confluent
   draw_seed
   jepsen run --minutes "${JEPSEN_MINUTES:-10}" --seed "$SEED"
@@ -219,6 +223,7 @@ lane_bench() {
   name_binary
   python3 tests/lanes/bench.py --rows 1,2,4,24 --no-kafka --seconds 1 --repeats 1 &&
     python3 tests/lanes/partition_speed.py --rows fetch cold librdkafka keyed-100 consumed-100 session ceiling --systems ottla --seconds 1 --repeats 1 --warm-up 0 &&
+    python3 tests/lanes/shard_speed.py --shards 2 --seconds 1 --repeats 1 &&
     python3 tests/lanes/share_speed.py --systems ottla --consumers 10 --fetches 200
 }
 

@@ -4,6 +4,7 @@
 
 FIRST_RELEASE=f5d4bc80
 NEWEST_RELEASE=9ff52b19
+RELEASE_BEFORE_SHARDS=9ff52b19
 VENV=$TARGET/ci/venv
 
 # ---- builds ------------------------------------------------------------------------------------------------------------------
@@ -35,6 +36,17 @@ need_tests() { need_step tests; }
 name_binary() {
   need_binary
   export OTTLA=${OTTLA:-$TARGET/release/ottla}
+}
+
+# Sets RELEASED to the binary of this commit: $OTTLA_RELEASED, or else a build with little optimisation.
+need_release() {
+  local source=$TARGET/ci/$1
+  RELEASED=${OTTLA_RELEASED:-$source/target/release/ottla}
+  [ -z "${OTTLA_RELEASED:-}" ] || return 0
+  mkdir -p "$source"
+  git archive "$1" | tar x -C "$source"
+  (cd "$source" && CARGO_PROFILE_RELEASE_OPT_LEVEL=1 CARGO_PROFILE_RELEASE_DEBUG=false \
+    cargo build --release --locked -p ottla --target-dir target)
 }
 
 need_simulator() {
@@ -87,6 +99,9 @@ step_installs() {
 }
 
 # ---- programs ----------------------------------------------------------------------------------------------------------------
+
+# Gives the lane's brokers so many shards on any machine, unless the caller has chosen a number.
+use_shards() { export KAFKA_OTTLA_SHARDS=${KAFKA_OTTLA_SHARDS:-$1}; }
 
 # Runs a lane's program. Its line that says why it skipped the lane, or a part of it, becomes the reason.
 with_reason() {

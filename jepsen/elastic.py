@@ -18,7 +18,7 @@ from contextlib import closing
 from fire import Client, Producers, all_in_sync, consume, create, judge, read_lines, retry, verify
 from groups import SETTINGS, Group, report
 from groups_history import check_group
-from brokers import Cluster, LaneFailed, binary, main, say  # fire.py knows where it is
+from brokers import Cluster, LaneFailed, binary, environment_of, main, say  # fire.py knows where it is
 from confluent_kafka.admin import AdminClient
 from secured import dial
 
@@ -77,7 +77,8 @@ def upgrade(args, cluster):
     is_higher = level_max(first) > earlier
     first.kill()  # The earlier release meets a journal.
     if is_higher:
-        refused = subprocess.run([args.previous, "serve", "--config", first.config], capture_output=True, text=True, timeout=20)
+        refused = subprocess.run([args.previous, "serve", "--config", first.config], capture_output=True, text=True, timeout=20,
+                                 env=environment_of(args.previous))
         reasons = ("format version", "finalized level") if had_journals else ("format version",)
         if refused.returncode == 0 or not any(reason in refused.stderr for reason in reasons):
             raise LaneFailed("the earlier release must refuse a folder of a higher level before it reads any log:\n%s" % refused.stderr)

@@ -3,6 +3,7 @@
 Knows how to configure a broker and when it is ready. Does not know what a lane tests. Ends every process through its own process
 object, however the lane ends. Python's standard library only.
 """
+import contextlib
 import ctypes
 import os
 import random
@@ -13,10 +14,13 @@ import subprocess
 import sys
 import tempfile
 import time
+from pathlib import Path
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 LIBC = ctypes.CDLL(None, use_errno=True)
 CLUSTER_ID = "b3R0bGEtdGVzdC1sYW5lLQ"
+# A broker reads it as `ottla.shards`, and prefers it to its file.
+SHARDS_VARIABLE = "KAFKA_OTTLA_SHARDS"
 
 
 class LaneFailed(Exception):
@@ -31,10 +35,18 @@ def say(text):
     print(text, flush=True)
 
 
+def binary_path(profile: str = "release") -> str:
+    return os.environ.get("OTTLA") or os.path.join(os.environ.get("CARGO_TARGET_DIR", os.path.join(ROOT, "target")), profile, "ottla")
+
+
+def environment_of(program: str) -> dict[str, str]:
+    """Only the binary under test gets the number of shards, because earlier ones refuse that setting."""
+    return {name: value for name, value in os.environ.items() if name != SHARDS_VARIABLE or program == binary_path()}
+
+
 def binary(profile="release"):
     """The broker under test: $OTTLA, or what Cargo made with this profile."""
-    path = os.environ.get("OTTLA") or os.path.join(
-        os.environ.get("CARGO_TARGET_DIR", os.path.join(ROOT, "target")), profile, "ottla")
+    path = binary_path(profile)
     if not os.path.exists(path):
         sys.exit("no broker at %s: run `cargo build --profile %s -p ottla` first, or name a binary in OTTLA" % (path, profile))
     return path
@@ -129,7 +141,7 @@ class Broker:
     def start(self):
         with open(self.log, "a") as log:
             self.process = subprocess.Popen([self.program, "serve", "--config", self.config], stdout=log, stderr=log, stdin=subprocess.DEVNULL,
-                                            preexec_fn=with_parent())
+                                            env=environment_of(self.program), preexec_fn=with_parent())
 
     def wait_ready(self, seconds=30):
         deadline = time.monotonic() + seconds
@@ -156,6 +168,20 @@ class Broker:
             except subprocess.TimeoutExpired:
                 self.kill()
 
+    def threads(self) -> dict[int, tuple[str, float]]:
+        """The name and the CPU seconds of each thread, by its id. The main thread is called `shard-0` here."""
+        found, pid = {}, self.process.pid
+        for task in Path(f"/proc/{pid}/task").iterdir():
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+                name = "shard-0" if task.name == str(pid) else (task / "comm").read_text().strip()
+                found[int(task.name)] = name, int((task / "schedstat").read_text().split()[0]) / 1e9
+        return found
+
+    def expect_shards(self, count: int) -> None:
+        found = len({name for name, _ in self.threads().values() if name.startswith("shard-")})
+        if found != count:
+            raise LaneFailed(f"broker {self.node} has threads for {found} shard(s), instead of {count}")
+
     def tail(self):
         try:
             with open(self.log) as log:
@@ -166,10 +192,10 @@ class Broker:
 
 class Cluster:
     """Brokers 1..n as a context: its end stops all processes, and deletes the folder unless the lane failed. The brokers listen
-    on loopback. `program` replaces the binary under test."""
+    on loopback. `program` replaces the binary under test, and `parent` the folder for temporary files."""
 
-    def __init__(self, count, extra=(), program=None):
-        self.folder = tempfile.mkdtemp(prefix="ottla-lane-")
+    def __init__(self, count, extra=(), program=None, parent=None):
+        self.folder = tempfile.mkdtemp(prefix="ottla-lane-", dir=parent)
         ports = free_ports(2 * count)
         voters = ",".join("%d@127.0.0.1:%d" % (n + 1, ports[count + n]) for n in range(count))
         self.brokers = [Broker(n + 1, "127.0.0.1", ports[n], ports[count + n], voters, self.folder, extra, program) for n in range(count)]

@@ -128,8 +128,8 @@ def device_bytes(folder: str) -> int | None:
     return int(counts.read_text().split()[6]) * 512 if counts.exists() else None
 
 
-def bounded(topic: Topic, load: str) -> str:
-    return f"{load} --requests {RUN_BYTES_MAX // REQUEST_BYTES[load] // topic.replicas}"
+def bounded(topic: Topic, load: str, run_bytes: int = RUN_BYTES_MAX) -> str:
+    return f"{load} --requests {run_bytes // REQUEST_BYTES[load] // topic.replicas}"
 
 
 def expected_bytes(load: str, seconds: int) -> float:
@@ -137,13 +137,11 @@ def expected_bytes(load: str, seconds: int) -> float:
 
 
 def thread_seconds(cluster: Cluster) -> dict[str, float]:
-    """The CPU time of the brokers' threads so far, by their names without numbers. Ottla's main thread is the deciding one."""
+    """The CPU time of the brokers' threads so far, by their names without numbers. Ottla's shards are the deciding ones."""
     times: dict[str, float] = collections.defaultdict(float)
-    for pid in (broker.process.pid for broker in cluster.brokers):
-        for task in Path(f"/proc/{pid}/task").iterdir():
-            with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-                name = "deciding" if task.name == str(pid) else (task / "comm").read_text().rstrip("\n-0123456789")
-                times[name] += int((task / "schedstat").read_text().split()[0]) / 1e9
+    for broker in cluster.brokers:
+        for name, seconds in broker.threads().values():
+            times["deciding" if name.startswith("shard-") else name.rstrip("-0123456789")] += seconds
     return times
 
 
