@@ -41,6 +41,8 @@ pub(crate) struct Prepared {
     pub(crate) awaits_leaders: bool,
     pub(crate) fails_over: bool,
     pub(crate) swaps: bool,
+    /// Whether a burst of batches ends the run.
+    pub(crate) bursts: bool,
     /// Whether the brokers lack CPU time again after the checks.
     pub(crate) starves: bool,
     /// The broker whose disk loses entries after the healing, and the microseconds until it restarts.
@@ -74,6 +76,7 @@ impl Prepared {
             awaits_leaders: plan.is(Setting::AwaitsLeaders),
             fails_over: plan.is(Setting::FailsOver),
             swaps: plan.is(Setting::Swaps),
+            bursts: plan.is(Setting::Bursts),
             starves: plan.is(Setting::Starves),
             forgetting: (plan.is(Setting::Forgets) && shape.brokers > 1).then_some(forgetting),
             shape,

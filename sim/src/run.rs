@@ -12,6 +12,7 @@
 //! 6. If the plan asks for it, the scrubbers must find a batch of another partition (`run/comparison.rs`).
 
 mod archives;
+mod burst;
 mod comparison;
 mod departure;
 mod failover;
@@ -96,6 +97,7 @@ struct Run {
     awaits_leaders: bool,
     fails_over: bool,
     swaps: bool,
+    bursts: bool,
     starves: bool,
     /// The broker whose disk still has to lose entries after the healing, and the microseconds until it restarts.
     forgetting: Option<(usize, u64)>,
@@ -251,6 +253,7 @@ impl Run {
             awaits_leaders: plan.awaits_leaders,
             fails_over: plan.fails_over,
             swaps: plan.swaps,
+            bursts: plan.bursts,
             starves: plan.starves,
             forgetting: plan.forgetting,
             until_us: u64::MAX,
@@ -318,7 +321,11 @@ impl Run {
                         self.starve();
                         self.fail_over();
                         self.depart();
-                        self.swap_batch();
+                        if self.bursts {
+                            self.burst()
+                        } else {
+                            self.swap_batch()
+                        }
                         return;
                     }
                 }

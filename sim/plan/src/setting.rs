@@ -193,6 +193,8 @@ settings! {
         "After all other checks, the leader of a sleeping partition dies or hangs. Then a broker stops gracefully.";
     Swaps "end.swap" Flag 0, 0, 1, FAULT,
         "At the very end, one replica gets a valid batch of another partition, and all brokers scrub.";
+    Bursts "end.burst" Flag 0, 0, 1, FAULT,
+        "In place of `end.swap`, one connection sends a broker with four shards more batches than fit on its disk.";
     MembersMigrate "members.migrate" Flag 0, 0, 1, CALM,
         "The dice of each `join` choose between the classic and the consumer protocol, so groups change their protocol.";
     MembersUseRegex "members.regex" Flag 0, 0, 1, CALM,

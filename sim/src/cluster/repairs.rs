@@ -44,7 +44,8 @@ impl Repairs {
         let mut scrub = ScrubRules { bytes_per_second: plan.get(Setting::ScrubRate), ..ScrubRules::default() };
         scrub.pause_ms = plan.get(Setting::ScrubPauseMs);
         scrub.first_ms = scrub.first_ms.min(scrub.pause_ms);
-        let only_decays = plan.fault_count() == 1 + plan.count(Setting::FailsOver) + plan.count(Setting::Swaps)
+        let only_decays = plan.fault_count()
+            == 1 + plan.count(Setting::FailsOver) + plan.count(Setting::Swaps) + plan.count(Setting::Bursts)
             && plan.faults.iter().any(|fault| matches!(fault.kind, FaultKind::Decay { .. }))
             && !plan.is(Setting::Outdated)
             && !plan.clients.iter().any(|client| matches!(client.kind, ClientKind::Admin {}));

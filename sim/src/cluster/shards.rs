@@ -139,6 +139,16 @@ impl Cluster {
         self.nodes[node].shards[shard - 1].paused_until = self.now + us;
     }
 
+    /// 0 while the broker is down.
+    pub(crate) fn shard_count(&self, node: usize) -> usize {
+        if self.is_up(node) { self.nodes[node].shards.len() + 1 } else { 0 }
+    }
+
+    /// Holds back the results of all its other shards.
+    pub(crate) fn delay_shards(&mut self, node: usize, us: u64) {
+        self.nodes[node].shards.iter_mut().for_each(|thread| thread.arrives_at = thread.arrives_at.max(self.now + us));
+    }
+
     /// Ends the pauses of a broker's shards.
     pub(super) fn resume_shards(&mut self, node: usize) {
         for shard in 1..=self.nodes[node].shards.len() {

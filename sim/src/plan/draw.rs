@@ -57,6 +57,8 @@ pub fn draw_plan(seed: u64) -> Plan {
     }
     if plan.brokers() >= 2 && draw(seed, Stream::Checks, &[0, 10]).chance(1, 4) {
         plan.set(Setting::Swaps, 1);
+    } else if draw(seed, Stream::Checks, &[0, 13]).chance(1, 4) {
+        plan.set(Setting::Bursts, 1);
     }
     plan.set(Setting::ShardsMax, 4);
     if plan.faults.iter().any(|fault| !matches!(fault.kind, FaultKind::Decay { .. }))
