@@ -3,6 +3,8 @@
 //! A *shard* is the set of client connections ([`Clients`]) of one thread. Shard 0 runs on the thread of the broker's main loop,
 //! which calls it directly. The loop sends each other shard one batch of commands ([`Order`]s) per pass, such as responses to
 //! write. A shard's queue of commands needs no limit of its own, because each connection limits its requests in flight.
+//!
+//! These are not the shards of a broker's partitions, which `node/shards.rs` runs.
 
 use super::census::Census;
 use super::{Clients, EVICTED};
