@@ -9,6 +9,9 @@ use ottla_core::api::damage::{DamageOrder, DamageReport, is_crowded};
 use ottla_core::raft::NOT_RECORDED;
 use std::collections::BTreeSet;
 
+/// The beginning of a doubt about all partitions.
+pub(crate) const ALL_DOUBTED: &str = "records may be wrong";
+
 /// The findings that the brokers have recorded among their settings.
 #[derive(Default)]
 pub(crate) struct Findings {
@@ -16,6 +19,13 @@ pub(crate) struct Findings {
     pub misread: BTreeSet<TopicPartition>,
     /// A sentence for each reason why a leader may still serve such a batch.
     pub doubts: BTreeSet<String>,
+}
+
+/// The topic and the partition of such a sentence. Manifests keep the sentences, so their beginning must not change.
+pub(crate) fn doubted_in(sentence: &str) -> Option<(&str, i32)> {
+    let (partition, topic) =
+        sentence.strip_prefix("records of partition ")?.split_once(" may be wrong: ")?.0.split_once(" of topic ")?;
+    Some((topic, partition.parse().ok()?))
 }
 
 fn tie(at: &TopicPartition) -> String {

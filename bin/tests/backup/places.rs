@@ -44,6 +44,10 @@ fn a_nightly_job_does_not_hide_the_good_backup() {
     flip(&objects(&broker, "orders")[0]);
     refuses(&broker, &restore(&place, &format!("--backup {good}")), "is damaged");
     refuses(&broker, &take_over, "the restore of orders is not finished");
+    let adopter = Broker::start_set("adopts-half", "");
+    drop(crate::adopt::follow(&broker, &adopter, 1));
+    let refused = adopter.tool(&Vec::from_iter(crate::adopt::FINISH.split(' ')));
+    assert!(!refused.status.success() && String::from_utf8_lossy(&refused.stderr).contains("finish that first"), "{refused:?}");
     flip(&objects(&broker, "orders")[0]);
     broker.print(&restore(&place, ""));
     assert_eq!(values(&broker, "orders"), ["1", "2"]);

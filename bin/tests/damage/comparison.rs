@@ -153,8 +153,13 @@ fn two_replicas_that_differ_are_reported_and_stay_until_the_operator_decides() {
     cluster.until("the report ends", || cluster.brokers[0].tool(&["damage", "list"]).status.success());
     assert!(cluster.has_own(&swap));
     cluster.scrub();
+    let restore = backup.replace("create --to", "restore --from");
+    cluster.print(&format!("{restore} --topic other --as undoubted"));
+    cluster.print("config delete --all-brokers backup.read.again.orders-0");
     cluster.print(trust);
     cluster.until("a backup is whole", || cluster.brokers[0].tool(&Vec::from_iter(backup.split(' '))).status.success());
+    cluster.print(&format!("{restore} --topic orders --as again"));
+    cluster.expect("again", 0..RECORDS);
     cluster.finish();
 }
 

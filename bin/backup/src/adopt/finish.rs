@@ -114,6 +114,12 @@ impl Finish {
         if survey.followed.is_empty() {
             return Err(NOTHING_ADOPTED.into());
         }
+        let unfinished = some_of(survey.followed.iter().filter(|it| it.original.import().is_some()).map(|it| &it.original.name));
+        if !unfinished.is_empty() {
+            return Err(
+                format!("the source itself has not finished the restore or adoption of {unfinished}; finish that first").into()
+            );
+        }
         clusters.require_level(&survey).await?;
         clusters.require_no_reader(&survey).await?;
         for Pair { original, copy } in &mut survey.followed {

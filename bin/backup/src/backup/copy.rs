@@ -12,6 +12,7 @@ use super::repository::{Listing, Repository};
 use crate::cluster::Cluster;
 use crate::error::{Error, Result};
 use crate::fetch::{Batch, Batches, Slices};
+use crate::foreign::{ALL_DOUBTED, doubted_in};
 use crate::host;
 use crate::limits::GAPS_MAX;
 use crate::parallel::{locked, pipeline};
@@ -61,6 +62,17 @@ struct Chunk {
     records: i64,
 }
 
+/// The topics of an earlier backup, with an empty log for each one whose records may be wrong.
+fn without_doubted_logs(Manifest { mut topics, lacks, .. }: Manifest) -> Vec<SavedTopic> {
+    let doubted: BTreeSet<(&str, i32)> = lacks.iter().filter_map(|it| doubted_in(it)).collect();
+    let are_all = lacks.iter().any(|it| it.starts_with(ALL_DOUBTED));
+    for SavedTopic { topic, logs } in &mut topics {
+        let wrong = (0..).zip(logs).filter(|(number, _)| are_all || doubted.contains(&(topic.name.as_str(), *number)));
+        wrong.for_each(|(_, log)| *log = SavedLog::default());
+    }
+    topics
+}
+
 impl<'a> Copier<'a> {
     /// A copier that writes everything again. It continues only an interrupted run of this kind.
     pub(super) async fn full(repository: &'a Repository) -> Result<Copier<'a>> {
@@ -79,7 +91,7 @@ impl<'a> Copier<'a> {
     async fn after(repository: &'a Repository, predecessors: impl Iterator<Item = Manifest>) -> Result<Copier<'a>> {
         let doomed = repository.doomed().await?;
         let (listing, mut logs) = (repository.objects().await?.without(&doomed), BTreeMap::new());
-        for SavedTopic { topic, logs: saved } in predecessors.flat_map(|manifest| manifest.topics) {
+        for SavedTopic { topic, logs: saved } in predecessors.flat_map(without_doubted_logs) {
             let saved = (0..).map(|number| folder(&topic, number)).zip(saved).filter(|_| !topic.is_compacted());
             let saved =
                 saved.filter(|(_, log)| log.gaps.is_empty()).map(|(folder, log)| (folder, SavedLog { is_cut_off: false, ..log }));
@@ -105,7 +117,8 @@ impl<'a> Copier<'a> {
             if misread.contains(&at) && locked(&self.logs).remove(&folder(topic, at.partition)).is_some() {
                 warn(format!(
                     "earlier backups may have a batch of another partition in {at}, so this one reads it again; when \
-                     `ottla damage list` is empty and each place has a later backup, run `ottla config delete --all-brokers {name}`"
+                     `ottla damage scrub` has passed, each place has a backup from after that, and no adoption from this cluster is \
+                     unfinished, run `ottla config delete --all-brokers {name}`"
                 ));
             }
         }
@@ -143,7 +156,7 @@ impl<'a> Copier<'a> {
         }
         let listing = self.repository.objects().await?.without(&self.doomed);
         let predecessors = self.repository.predecessors().await?.into_iter().filter(|it| Owner::of(it).continues_as(owner));
-        for SavedTopic { topic, logs } in predecessors.flat_map(|manifest| manifest.topics) {
+        for SavedTopic { topic, logs } in predecessors.flat_map(without_doubted_logs) {
             let logs = (0..).map(|number| folder(&topic, number)).zip(logs);
             earlier.extend(logs.filter(|(folder, log)| log.objects.iter().all(|object| listing.has(folder, &object.get()))));
         }

@@ -11,7 +11,7 @@ use super::repository::{Repository, StoreConfig};
 use crate::access::{Users, acl_row};
 use crate::cluster::{Cluster, Extents};
 use crate::error::{Result, some_of};
-use crate::foreign::Findings;
+use crate::foreign::{ALL_DOUBTED, Findings};
 use crate::groups::keep_topics;
 use crate::host::{self, say};
 use crate::limits::CUT_ATTEMPTS_MAX;
@@ -106,7 +106,7 @@ impl Create {
         };
         match cluster.doubts_of_leaders(&topics).await {
             Ok(known) => doubts.extend(known),
-            Err(error) => _ = doubts.insert(format!("records may be wrong: the leaders' damage is unknown: {error}")),
+            Err(error) => _ = doubts.insert(format!("{ALL_DOUBTED}: the leaders' damage is unknown: {error}")),
         }
         let later = cluster.findings(&topics).await?;
         doubts.extend(later.doubts);

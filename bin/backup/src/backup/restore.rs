@@ -131,6 +131,7 @@ impl Restore {
         self.selection.check("the backup", manifest.topics.iter().map(|saved| &saved.topic))?;
         manifest.topics.retain(|saved| self.selection.has(&saved.topic.name));
         keep_topics(&mut manifest.groups, |topic| self.selection.has(topic));
+        manifest.lacks.retain(|it| crate::foreign::doubted_in(it).is_none_or(|(topic, _)| self.selection.has(topic)));
         manifest.begin_new_partitions();
         if self.selection.topic.is_empty() {
             if manifest.is_partial {
