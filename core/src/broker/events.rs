@@ -129,16 +129,20 @@ impl Broker {
     /// Applies a committed change of the cluster's metadata.
     pub(super) fn apply_command(&mut self, now: Now, index: Index, payload: &Bytes, out: &mut Outputs) {
         self.spread_metadata(|| Order::Command(index, payload.clone()));
+        let acls = self.cluster().acl_revision();
         for change in self.local.controller.apply(now, index, payload) {
             self.cluster_change(now, change, out);
         }
+        self.end_waiting_after(now, acls);
     }
 
     /// Takes over the metadata of another broker.
     pub(super) fn apply_snapshot(&mut self, now: Now, last: Index, state: &Bytes, out: &mut Outputs) {
         self.spread_metadata(|| Order::Snapshot(last, state.clone()));
+        let acls = self.cluster().acl_revision();
         let changes = self.local.controller.restore(now, last, state);
         self.state_replaced(now, changes, out);
+        self.end_waiting_after(now, acls);
     }
 
     /// Marks the fetches that wait for this log, so that the round looks at them.

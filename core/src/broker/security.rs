@@ -25,6 +25,24 @@ pub(super) struct SecurityTold {
 }
 
 impl Broker {
+    /// If the ACLs have changed since that revision, no fetch waits for further records: its client may have lost the right to them.
+    pub(super) fn end_waiting_after(&mut self, now: Now, acl_revision: u64) {
+        if self.cluster().acl_revision() == acl_revision {
+            return;
+        }
+        let parked: Vec<(u64, bool)> = self.parking.iter().map(|(number, parked)| (number, parked.deadline.is_some())).collect();
+        for (number, is_waiting) in parked {
+            self.end_share_waiting(number);
+            if let Some(job) = self.parking.fetch_job(number) {
+                job.spread.is_over = true;
+                if is_waiting {
+                    self.parking.set_deadline(number, now.monotonic);
+                }
+            }
+        }
+        self.end_spread_waiting();
+    }
+
     /// Names the users of PLAIN. Only the host has their passwords.
     #[doc(hidden)]
     pub fn set_plain_users(&mut self, names: impl IntoIterator<Item = String>) {

@@ -110,9 +110,16 @@ impl Broker {
             if let Some(number) = fetch.filter(|number| self.sharing.spreading.end_waiting(*number)) {
                 self.sharing.timers.set(Timer::Spread(number), Default::default());
             }
-        } else if let Some(job) = fetch.and_then(|number| self.parking.share_job(number)) {
+        } else if let Some(number) = fetch {
+            self.end_share_waiting(number);
+        }
+    }
+
+    /// The same for a parked request, if it is one of a share group.
+    pub(in crate::broker) fn end_share_waiting(&mut self, number: u64) {
+        if let Some(job) = self.parking.share_job(number) {
             job.demand.records = 0;
-            self.sharing.advanced.extend(fetch);
+            self.sharing.advanced.insert(number);
         }
     }
 

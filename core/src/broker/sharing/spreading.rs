@@ -248,6 +248,14 @@ impl Broker {
         }
     }
 
+    /// No fetch takes a further record.
+    pub(in crate::broker) fn end_spread_waiting(&mut self) {
+        for (number, spread) in &mut self.sharing.spreading.requests {
+            spread.job.demand.records = 0;
+            self.sharing.timers.set(Timer::Spread(*number), Instant::default());
+        }
+    }
+
     /// Drops the requests of a closed connection.
     pub(super) fn drop_spread_requests(&mut self, connection: ConnectionId) {
         let own = self.sharing.spreading.requests.iter().filter(|(_, spread)| spread.reply.connection == connection);
