@@ -24,6 +24,7 @@ mod oauth;
 pub mod ports;
 pub mod private_file;
 pub mod remote_store;
+pub mod shard_threads;
 mod slices;
 pub mod sockets;
 pub mod start_check;
@@ -35,4 +36,3 @@ pub mod trouble;
 #[cfg(test)]
 use ottla_system::scratch;
 use ottla_system::{datetime, entropy, http_client, platform, text_file};
-pub mod shard_threads;

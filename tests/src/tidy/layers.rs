@@ -15,7 +15,7 @@ use super::{Findings, Tree};
 /// requests, so it lies above `api`.
 pub const LAYERS: &[&[&str]] = &[
     &["protocol", "ids", "time", "random", "disk", "limits", "error", "mutant", "golden", "tracked", "sorted"],
-    &["asker", "levels", "log_map", "members", "moves", "request_values", "sequence", "share_progress", "voters"],
+    &["asker", "levels", "log_map", "members", "moves", "request_values", "sequence", "shard_place", "share_progress", "voters"],
     &["record", "config"],
     &["security", "log"],
     &["remote"],

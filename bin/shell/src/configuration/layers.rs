@@ -295,7 +295,7 @@ mod tests {
             let expect = [
                 "f:5: sasl.mechanism is known to Kafka, not available here: only clients have it; a broker has sasl.enabled.mechanisms.",
                 "f:6: num.io.threads is known to Kafka, without effect here.",
-                "f:7: log.cleaner.threads is known to Kafka, without effect here. The broker compacts one partition at a time.",
+                "f:7: log.cleaner.threads is known to Kafka, without effect here. Each shard compacts one partition at a time.",
             ];
             assert_eq!(remarks, expect);
         }

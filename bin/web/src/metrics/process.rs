@@ -34,7 +34,7 @@ impl ProcessMetrics {
             page.single("process_cpu_seconds_total", Kind::Counter, "CPU time of all threads, user and system.", seconds(ticks));
         }
         const BY_THREAD: &str = "ottla_thread_cpu_seconds_total";
-        page.family(BY_THREAD, Kind::Counter, "CPU time of the thread that decides (core) and of each network thread.");
+        page.family(BY_THREAD, Kind::Counter, "CPU time of shard 0 (core), each other shard and each network thread.");
         self.thread_ticks.iter().for_each(|(name, ticks)| page.sample(BY_THREAD, &[("thread", name)], seconds(*ticks)));
         let gauges = [
             ("process_resident_memory_bytes", "Memory in RAM.", self.resident_bytes),

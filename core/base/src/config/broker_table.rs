@@ -267,7 +267,7 @@ pub static BROKER_SETTINGS: [Setting; 340] = [
     ro("replica.fetch.max.bytes", Int, "1048576"),
     ro("sasl.server.callback.handler.class", Class, NULL).used("Must be empty or one of Kafka's own classes for PLAIN, SCRAM and signed OAuth tokens. The broker does not start with another one."),
     rw("share.coordinator.cached.buffer.max.bytes", Int, "1048588"),
-    rw("log.cleaner.dedupe.buffer.size", Long, "134217728").used("Memory for the keys of the partition that is compacted, in bytes. With more keys, the broker reads the partition several times."),
+    rw("log.cleaner.dedupe.buffer.size", Long, "134217728").used("Memory for the keys of the partition that is compacted, in bytes. The shards divide it. With more keys, the broker reads the partition several times."),
     rw("log.cleaner.io.buffer.size", Int, "524288"),
     rw("config.providers", List, "").used("Providers that resolve placeholders in the settings, only when the broker starts: those of Kafka for environment variables, files and folders."),
     ro("create.topic.policy.class.name", Class, NULL).idle("The broker does not start with a Java class here."),

@@ -66,7 +66,7 @@ const FAMILIES: [(&str, &str); 8] = [
     ("share.", NO_SHARE_COORDINATOR),
     ("group.streams.", NO_STREAMS_GROUPS),
     ("streams.", NO_STREAMS_GROUPS),
-    ("log.cleaner.", "The broker compacts one partition at a time."),
+    ("log.cleaner.", "Each shard compacts one partition at a time."),
     ("remote.", "Ottla's tiered storage has fixed bounds and no plugins."),
     ("sasl.", "Ottla has no Kerberos, and its brokers fetch no OAuth tokens."),
     ("ssl.", "It tunes Java's TLS, which Ottla does not use."),

@@ -105,7 +105,8 @@ impl Cleaner {
     /// When a group may go on after an operation on so many bytes that began at `since`.
     pub(crate) fn next_at(&mut self, since: Instant, now: Instant, bytes: u64) -> Instant {
         if bytes > 0 {
-            let least_us = u128::from(bytes) * 1_000_000 / u128::from(self.limits.bytes_per_second_max.max(1));
+            let least_us =
+                u128::from(bytes * (1 + self.rivals)) * 1_000_000 / u128::from(self.limits.bytes_per_second_max.max(1));
             let worked_us = now.since_us(since);
             let rest_us =
                 u64::try_from(least_us).unwrap_or(u64::MAX).saturating_sub(worked_us).max(worked_us * (1 + 2 * self.rivals));
@@ -145,6 +146,8 @@ mod tests {
         cleaner.rivals = 2;
         assert_eq!(cleaner.next_at(Instant(0), Instant(1_000), 1), Instant(6_000), "three take half of the time together");
         cleaner.limits.bytes_per_second_max = 1 << 20;
+        assert_eq!(cleaner.next_at(Instant(1_000), Instant(1_300), 1 << 20), Instant(3_001_000));
+        cleaner.rivals = 0;
         assert_eq!(cleaner.next_at(Instant(1_000), Instant(1_300), 1 << 20), Instant(1_001_000));
         cleaner.limits.bytes_per_second_max = 0;
         assert!(cleaner.next_at(Instant(0), Instant(1), 1 << 20) > Instant(1_000_000_000));

@@ -85,7 +85,7 @@ impl FetchJob {
         self.wanted[place].far.iter_mut().for_each(|far| far.is_stale = true);
     }
 
-    /// One job for each shard with stale answers. They divide the bytes, but each may fill one partition and the request's minimum.
+    /// One job for each shard with stale answers. They divide the bytes, but each may fill one partition beyond the minimum.
     pub(crate) fn take_looks(&mut self) -> Vec<(u8, FetchJob)> {
         let mut stale: SortedMap<u8, Vec<usize>> = SortedMap::new();
         for (place, far) in self.wanted.iter_mut().enumerate().filter_map(|(place, it)| Some((place, it.far.as_mut()?))) {
@@ -95,11 +95,11 @@ impl FetchJob {
         }
         self.spread.looks_open += stale.len();
         let share = self.bytes_max / i32::try_from(stale.len().max(1)).expect("a broker has few shards");
-        let least = share.max(i32::try_from(self.bytes_min).unwrap_or(i32::MAX));
+        let least = i32::try_from(self.bytes_min).unwrap_or(i32::MAX);
         let look = |places: Vec<usize>| {
             let wanted: Vec<Wanted> = places.iter().map(|place| Wanted { far: None, ..self.wanted[*place] }).collect();
             FetchJob {
-                bytes_max: wanted.iter().map(|it| it.bytes_max).fold(least, i32::max).min(self.bytes_max),
+                bytes_max: wanted.iter().map(|it| it.bytes_max.saturating_add(least)).fold(share, i32::max).min(self.bytes_max),
                 wanted,
                 topics: Vec::new(),
                 session: SessionUse::None,

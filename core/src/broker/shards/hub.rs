@@ -81,7 +81,7 @@ impl Hub {
     }
 
     /// Counts an order that keeps so many bytes. False if too many wait for the shard.
-    pub(in crate::broker) fn has_room(&mut self, shard: u8, bytes: usize) -> bool {
+    pub(in crate::broker) fn try_reserve(&mut self, shard: u8, bytes: usize) -> bool {
         let other = self.other(shard);
         let has_room = other.backlog_bytes < SHARD_BACKLOG_BYTES_MAX / if other.silence < SILENT_UPKEEPS { 1 } else { 8 };
         let bytes = if has_room { bytes + size_of::<super::Checked>() } else { 0 };
@@ -211,7 +211,10 @@ impl Broker {
         hub.watch_at = now.monotonic.plus_ms(UPKEEP_MS);
         for (number, other) in (1..).zip(&mut hub.others) {
             other.silence += 1;
-            assert!(other.silence * UPKEEP_MS <= SHARD_SILENCE_MS_MAX, "shard {number} hangs");
+            assert!(
+                other.silence * UPKEEP_MS <= SHARD_SILENCE_MS_MAX,
+                "shard {number} has hung for two minutes; restart the broker"
+            );
             if other.silence == 5 * SILENT_UPKEEPS {
                 self.notices.warn(format!("shard {number} has made no progress for two seconds, so its partitions wait"));
             }

@@ -62,7 +62,7 @@ impl Broker {
         for (shard, part) in (0..).zip(parts).filter(|(_, part)| part.bytes() > 0) {
             if shard == 0 {
                 self.take_frame_part(now, from, &part, out);
-            } else if self.control.hub.has_room(shard, part.bytes()) {
+            } else if self.control.hub.try_reserve(shard, part.bytes()) {
                 self.control.hub.order(shard, Order::Frame(from, part));
             }
         }
@@ -82,7 +82,7 @@ impl Broker {
         for shard in (0..self.place().count).filter(|shard| bits >> shard & 1 == 1) {
             if shard == 0 {
                 self.take_message(now, self.config.broker, ControlMessage { kind: kind.number(), body: body.clone() }, out);
-            } else if self.control.hub.has_room(shard, body.len()) {
+            } else if self.control.hub.try_reserve(shard, body.len()) {
                 self.control.hub.order(shard, Order::Message(kind, body.clone()));
             }
         }

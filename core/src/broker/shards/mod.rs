@@ -55,7 +55,7 @@ pub(super) const SHARD_BIT: u32 = 56;
 
 /// The shard of such a number.
 pub(super) fn shard_in(number: u64) -> u8 {
-    number.to_be_bytes()[0]
+    (number >> SHARD_BIT).to_le_bytes()[0]
 }
 
 /// Each shard's ties to the others.

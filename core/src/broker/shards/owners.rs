@@ -51,6 +51,12 @@ impl Owners {
         *dealt += 1;
     }
 
+    /// A shard's part of a limit, by its part of the users' partitions. The internal topics get a thousandth.
+    pub(in crate::broker) fn part_of(&self, shard: u8, limit: usize) -> usize {
+        let turns = self.cycle.iter().filter(|owner| **owner == shard).count();
+        (limit * turns).checked_div(self.cycle.len()).map_or(limit, |part| part.max(limit / 1000))
+    }
+
     pub(in crate::broker) fn forget(&mut self, log_id: LogId) {
         self.logs.remove(&log_id);
     }

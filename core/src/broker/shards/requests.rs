@@ -106,7 +106,7 @@ impl Broker {
         bytes: usize,
         out: &mut Outputs,
     ) {
-        if self.control.hub.has_room(shard, bytes) {
+        if self.control.hub.try_reserve(shard, bytes) {
             self.control.hub.order(shard, order);
         } else {
             out.push(Output::Close {

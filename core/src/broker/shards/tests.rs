@@ -260,6 +260,32 @@ fn a_fetch_that_is_full_does_not_wait_for_its_minimum() {
 }
 
 #[test]
+fn a_backlog_in_one_shard_meets_the_minimum_at_once() {
+    let (mut rig, batch) = (rig(4), i32::try_from(hello().len()).unwrap());
+    assert_eq!((shard_of(&rig, 0), error_of(&mut rig, 0), error_of(&mut rig, 3)), (shard_of(&rig, 3), 0, 0));
+    let mut asked = from("t", &[(0, 0), (1, 0), (2, 0), (3, 0)]);
+    asked.topics[0].partitions.iter_mut().for_each(|it| it.partition_max_bytes = batch);
+    let number = rig.send(&fetch::Request { max_wait_ms: 9_000, min_bytes: batch + 1, max_bytes: 3 * batch, ..asked }, 12);
+    assert!(rig.answer::<fetch::Request>(number, 12).is_some());
+}
+
+#[test]
+fn a_waiting_fetch_gets_no_record_after_its_right_has_ended() {
+    for shards in [1, 4] {
+        let security = SecuritySettings { has_authorizer: true, allows_without_acl: true, ..Default::default() };
+        let mut rig = rig_with(shards, Mutant::None, security);
+        let number = rig.send(&fetch::Request { max_wait_ms: 9_000, min_bytes: 1, ..from("t", &[(0, 0)]) }, 12);
+        let change = AccessChange { edits: vec![AccessEdit::AddAcl(acl("allow User:* write topic t"))], ..Default::default() };
+        rig.broker.local.controller.submit(rig.now, ControllerRequest::EditAccess(change), None);
+        rig.step(Input::Tick);
+        assert_eq!(error_of(&mut rig, 0), 0);
+        assert!(
+            rig.answer::<fetch::Request>(number, 12).unwrap().responses[0].partitions[0].records.as_ref().unwrap().is_empty()
+        );
+    }
+}
+
+#[test]
 fn a_stop_waits_for_all_shards() {
     let mut rig = rig(4);
     rig.hung.0 = 2;

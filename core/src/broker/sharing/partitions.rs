@@ -32,7 +32,7 @@ impl Broker {
     /// The share partition of a log that this broker leads. A new one begins to load.
     pub(super) fn open_share(&mut self, now: Now, key: &Key, settings: &ShareSettings) -> Result<&mut SharePartition, Fault> {
         if self.local.share(key).is_none() {
-            if self.sharing.loaded >= self.place().part_of(SHARE_PARTITIONS_MAX) {
+            if self.sharing.loaded >= self.ties.owners.part_of(self.place().number, SHARE_PARTITIONS_MAX) {
                 return Err((ErrorCode::KafkaStorageError, "The broker serves too many partitions of share groups."));
             }
             let term = self.local.replicas.group(key.log_id).ok_or(NOT_LEADER)?.term();

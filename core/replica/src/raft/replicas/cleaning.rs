@@ -30,8 +30,6 @@ impl Replicas {
 
     /// Sets how much compactions may use.
     pub fn set_cleaner_limits(&mut self, limits: CleanerLimits) {
-        let (table_bytes_max, bytes_per_second_max) =
-            (self.shard.part_of(limits.table_bytes_max), self.shard.part_of(limits.bytes_per_second_max));
-        self.cleaner.limits = CleanerLimits { table_bytes_max, bytes_per_second_max };
+        self.cleaner.limits = CleanerLimits { table_bytes_max: self.shard.part_of(limits.table_bytes_max), ..limits };
     }
 }
