@@ -119,20 +119,14 @@ impl<H: Host, M: Machine> Node<H, M> {
             self.broker.end_round(now, &mut self.outputs);
         }
         self.tell_stores();
-        if self.broker.needs_round_time() {
-            let after = self.host.now();
-            let elsewhere = self.shards.as_ref().map_or(0, |(_, times)| times.us_per_input_elsewhere());
-            self.broker.round_took(after, elsewhere + after.monotonic.since_us(now.monotonic).div_ceil(taken.max(1) as u64));
-        }
+        self.time_inputs(now, taken);
         crate::audit::write(&self.audit, self.broker.take_audit(now));
         self.chronicle.round_with_repairs(&mut self.broker, now, || self.disk.folders());
         self.feed_shards();
         let ended = self.hand_out();
         self.chronicle.take().for_each(&mut self.timeline);
         self.show_all();
-        if let Some((_, times)) = &self.shards {
-            times.note_round(0, 0, self.host.now().monotonic.since_us(now.monotonic));
-        }
+        self.time_round(now);
         ended
     }
 

@@ -3,6 +3,7 @@
 use super::{Machine, Node};
 use crate::host::Host;
 use ottla_core::broker::{Shard, ToShard};
+use ottla_core::time::Now;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -49,7 +50,7 @@ impl ShardTimes {
     }
 
     /// About the time of a request after shard 0 has passed it on.
-    pub(super) fn us_per_input_elsewhere(&self) -> u64 {
+    fn us_per_input_elsewhere(&self) -> u64 {
         let others = self.0.iter().skip(1).map(|times| times.us_per_input.load(Ordering::Relaxed));
         others.clone().sum::<u64>() / others.len().max(1) as u64
     }
@@ -60,6 +61,21 @@ impl<H: Host, M: Machine> Node<H, M> {
     #[must_use]
     pub fn with_shards(self, runner: impl ShardRunner + 'static, times: ShardTimes) -> Self {
         Node { shards: Some((Box::new(runner), times)), ..self }
+    }
+
+    /// For quotas: tells the broker the time of one of the inputs that this round has taken.
+    pub(super) fn time_inputs(&mut self, began: Now, taken: usize) {
+        if self.broker.needs_round_time() {
+            let after = self.host.now();
+            let elsewhere = self.shards.as_ref().map_or(0, |(_, times)| times.us_per_input_elsewhere());
+            self.broker.round_took(after, elsewhere + after.monotonic.since_us(began.monotonic).div_ceil(taken.max(1) as u64));
+        }
+    }
+
+    pub(super) fn time_round(&self, began: Now) {
+        if let Some((_, times)) = &self.shards {
+            times.note_round(0, 0, self.host.now().monotonic.since_us(began.monotonic));
+        }
     }
 
     /// Without a runner, the node's [`Machine`] runs the shards.
