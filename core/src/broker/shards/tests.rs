@@ -8,7 +8,7 @@ use crate::broker::{BrokerConfig, RaftSettings};
 use crate::controller::{AccessChange, ControllerRequest};
 use crate::disk::{FolderNews, RoomReport, Space};
 use crate::input::Input;
-use crate::limits::SHARD_BACKLOG_BYTES_MAX;
+use crate::limits::{SHARD_BACKLOG_BYTES_MAX, SHARD_SILENCE_MS_MAX, SHARDS_MAX};
 use crate::mutant::Mutant;
 use crate::protocol::messages::*;
 use crate::protocol::{ErrorCode, Request};
@@ -166,7 +166,7 @@ fn metrics_are_those_of_one_broker() {
 #[test]
 fn each_start_may_have_another_number_of_shards() {
     let mut rig = rig(4);
-    for (round, shards) in (0..).zip([1, 3, 16, 2, 4]) {
+    for (round, shards) in (0..).zip([1, 3, SHARDS_MAX, 2, 4]) {
         let response = rig.ask(&to_all(-1), 9);
         assert_eq!(response.responses[0].partition_responses.iter().filter(|it| it.base_offset == round).count(), 6);
         rig.shards = shards;
@@ -222,6 +222,14 @@ fn a_shard_that_hangs_stops_only_its_own_partitions_and_has_a_bounded_backlog() 
     rig.hung.0 = 0;
     rig.step(Input::Tick);
     assert!(rig.answer::<produce::Request>(first, 9).is_some());
+}
+
+#[test]
+#[should_panic(expected = "shard 2 has hung")]
+fn a_shard_that_hangs_for_long_ends_the_broker() {
+    let mut rig = rig(4);
+    rig.hung.0 = 2;
+    rig.advance(SHARD_SILENCE_MS_MAX + 1_000);
 }
 
 #[test]
