@@ -265,8 +265,6 @@ fn a_stirred_partition_passes_the_acls_again() {
     };
     rig.ask(&Request { creations: vec![only_writes] }, 2);
     rig.ask::<ProduceRequest>(&to("f", -1, &[(0, Some(hello()))]), 9);
-    assert_eq!(
-        told(&rig.answer::<FetchRequest>(number, V).expect("woken")),
-        [(0, ErrorCode::TopicAuthorizationFailed.code(), false)]
-    );
+    assert_eq!(told(&rig.answer::<FetchRequest>(number, V).expect("the change has ended it")), []);
+    assert_eq!(told(&rig.ask(&going(id, 3, &[]), V)), [(0, ErrorCode::TopicAuthorizationFailed.code(), false)]);
 }
