@@ -194,7 +194,7 @@ settings! {
     Swaps "end.swap" Flag 0, 0, 1, FAULT,
         "At the very end, one replica gets a valid batch of another partition, and all brokers scrub.";
     Bursts "end.burst" Flag 0, 0, 1, FAULT,
-        "In place of `end.swap`, one connection sends a broker with four shards more batches than fit on its disk.";
+        "At the very end, and in place of a swap, a broker with four shards gets more batches than fit on its disk.";
     MembersMigrate "members.migrate" Flag 0, 0, 1, CALM,
         "The dice of each `join` choose between the classic and the consumer protocol, so groups change their protocol.";
     MembersUseRegex "members.regex" Flag 0, 0, 1, CALM,
