@@ -141,7 +141,7 @@ fn join_passes(one: ScrubPass, other: ScrubPass) -> ScrubPass {
 }
 
 impl HealingTotals {
-    /// Those of two shards together.
+    /// Adds the counters of another shard.
     #[doc(hidden)]
     #[must_use]
     pub fn join(self, other: HealingTotals) -> HealingTotals {

@@ -42,7 +42,7 @@ pub(super) struct Other {
     /// Bytes of the orders that it has not taken, and of those among them that are still here.
     backlog_bytes: usize,
     new_bytes: usize,
-    /// That of all other shards, as it has last heard.
+    /// The other shards' use of the disks, as shard 0 has last sent it to this one.
     rivals: DiskUse,
     /// Bytes of all its appends that have gone to the host.
     pub appended_bytes: u64,

@@ -44,7 +44,7 @@ pub struct FromShard {
     pub shard: u8,
     pub(super) reports: Vec<Report>,
     pub(super) outputs: Outputs,
-    /// Those of the work that the shard has taken since its last results.
+    /// The shard has taken so many bytes of requests and frames since its last results.
     pub(super) bytes: usize,
 }
 
@@ -69,7 +69,7 @@ pub(in crate::broker) enum Order {
     Removals(Removals),
     Leader(LogId, Sighting),
     Surroundings(Box<Surroundings>),
-    /// Of all other shards.
+    /// Shard 0 says how all other shards use the disks.
     DiskUse(DiskUse),
     /// A shard lacks CPU time.
     Strain,
@@ -91,7 +91,7 @@ pub(in crate::broker) enum Report {
     Share(ShareReport),
     Leader(LogId, Sighting),
     Voters(Vec<VoterRequest>),
-    /// Nobody waits for its answer.
+    /// The shard sends this request to the controller, and does not wait for the response.
     Controller(Box<ControllerRequest>),
     Standing(Box<Standing>),
     News(Box<News>),

@@ -115,7 +115,7 @@ impl Replicas {
         self.disk.room.appended_bytes
     }
 
-    /// That of this shard.
+    /// Returns this shard's snapshot copies, compactions and findings of damage.
     pub fn disk_use(&self) -> DiskUse {
         let (room, compactions) = (&self.disk.room, self.cleaner.is_busy().into());
         let mut own = DiskUse { compactions, damage_found: self.healing_totals().found, ..DiskUse::default() };
@@ -124,7 +124,7 @@ impl Replicas {
         own
     }
 
-    /// Takes that of all other shards.
+    /// Tells this shard how all other shards use the disks.
     pub fn set_rival_disk_use(&mut self, rivals: DiskUse) {
         (self.disk.room.rival_claims, self.cleaner.rivals) = (rivals.claims, rivals.compactions);
         self.note_damage_elsewhere(rivals.damage_found);
