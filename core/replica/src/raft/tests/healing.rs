@@ -405,3 +405,17 @@ fn no_repair_puts_a_log_start_entry_into_the_segment_that_it_deletes() {
     assert_eq!(cluster.group(follower).log().log_start(), end);
     assert_eq!((cluster.segments(follower), cluster.content(follower)), (cluster.segments(leader), cluster.content(leader)));
 }
+
+#[test]
+fn a_scrub_waits_for_a_row_that_is_being_written() {
+    for seed in 0..8 {
+        let mut cluster = Cluster::filled(seed, 1, 1 << 20);
+        let (file, bytes) = cluster.batches(0).pop().expect("it has batches");
+        cluster.spoil(0, file, |data| data[bytes.end - 1] ^= 1);
+        assert!(cluster.propose(0));
+        cluster.engine(0).scrub_now();
+        cluster.end_round(0);
+        cluster.pass(500);
+        assert_eq!(cluster.engine(0).healing_totals().found, 1, "seed {seed}");
+    }
+}

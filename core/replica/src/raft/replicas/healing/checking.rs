@@ -10,12 +10,14 @@ use crate::log::{Hole, Part, ReadPlan, Span, decode_producers, digest};
 use crate::mutant::Mutant;
 use crate::output::Outputs;
 use crate::raft::damage::HealingNews;
-use crate::time::Now;
+use crate::time::{Instant, Now};
 use bytes::Bytes;
 use core::ops::Range;
 
 /// A read has whole rows, until it has so many bytes.
 pub(super) const READ_BYTES: u64 = 1024 * 1024;
+/// The scrubber waits so many milliseconds for a row that is being written. A full disk may never end that write.
+const WRITE_WAIT_MS: u64 = 2_000;
 
 /// The part of a file that is still to be read.
 #[derive(Debug)]
@@ -28,11 +30,13 @@ pub(super) struct Check {
     /// If the check began with the file: the last entry to hash, and the hash that the log knows for it.
     goal: Option<(Index, u64)>,
     pub is_scrub: bool,
+    /// Set when it has met such a row.
+    waits_until: Option<Instant>,
 }
 
 impl Check {
     pub(super) fn scrub(log_id: LogId, file: FileName) -> Check {
-        Check { log_id, file, positions: 0..u64::MAX, chain: None, goal: None, is_scrub: true }
+        Check { log_id, file, positions: 0..u64::MAX, chain: None, goal: None, is_scrub: true, waits_until: None }
     }
 }
 
@@ -60,9 +64,7 @@ impl Replicas {
             // The reader comes back if the check has passed its place.
             Some(check) => check.positions.end = check.positions.end.max(positions.end),
             None => {
-                _ = healing
-                    .suspects
-                    .insert((log_id, file), Check { log_id, file, positions, chain: None, goal: None, is_scrub: false })
+                _ = healing.suspects.insert((log_id, file), Check { positions, is_scrub: false, ..Check::scrub(log_id, file) })
             }
         }
         healing.has_work = true;
@@ -113,6 +115,14 @@ impl Replicas {
             {
                 check.positions.start = span.positions().end;
                 spans.push(span);
+            }
+            let is_unwritten = spans.is_empty() && !check.positions.is_empty() && matches!(file, FileName::Segment { .. });
+            if is_unwritten
+                && check.is_scrub
+                && now.monotonic < *check.waits_until.get_or_insert(now.monotonic.plus_ms(WRITE_WAIT_MS))
+            {
+                self.healing.scrubber.go_on_with(check);
+                return false;
             }
             spans.first().map(|first| (first.position, check.positions.start - first.position))
         } else {

@@ -86,6 +86,9 @@ impl Replicas {
         for span in spans.iter().filter(|_| count > 0) {
             let parts = span.survey(&data.split_to(data.len().min(span.length as usize)));
             let has_gap = parts.iter().any(Part::is_gap);
+            if has_gap && self.group(log_id).is_some_and(|group| group.log().holes().is_empty()) {
+                self.suspect(span.file, span.positions());
+            }
             for part in parts.iter().filter(|part| part.is_first_sure) {
                 // Next to damage, only its offset shows that a batch is counted right.
                 let batch = part.batch.filter(|batch| !(batch.is_filler || has_gap && batch.is_private));
