@@ -304,7 +304,8 @@ impl Chronicle {
         if here.lost > last.lost {
             self.rows.tell(Event::RecordsLost { partitions: here.lost - last.lost });
         }
-        if here.asking + here.below == 0 && last.asking + last.below > 0 && here.has_past {
+        let has_changed = last.asking + last.below > 0 || here.recalled > last.recalled;
+        if here.asking + here.below == 0 && has_changed && here.has_past {
             self.asked = None;
             self.rows.tell(Event::StateRecovered { replicas: here.recalled });
         }
@@ -412,6 +413,7 @@ pub(crate) mod tests {
             "INFO this broker had lost its data; all its replicas have now recovered their Raft state from other brokers",
         ];
         assert_eq!(tells(20_002, whole), lines);
+        assert_eq!(tells(20_003, Recalling { recalled: 10, ..whole }), lines[1..], "it was too quick to be counted as waiting");
     }
 
     #[test]

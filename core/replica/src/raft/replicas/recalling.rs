@@ -81,6 +81,8 @@ impl Replicas {
                 }
                 for Tell { log_id, round, told } in told {
                     self.recalls.told(from, (folder, teller), log_id, round, told);
+                    // The replica may have caught up before the next count.
+                    self.recalling.has_past |= self.recalls.has_past(log_id);
                     self.conclude(now, log_id);
                 }
             }
