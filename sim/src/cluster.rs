@@ -111,6 +111,8 @@ struct Node {
     paused_until: u64,
     /// The time of its work since it last stood still for that.
     owed_us: u64,
+    /// The end of that pause.
+    starved_until: u64,
     aimed: aim::Aimed,
     /// Its disk is nearly full until this time.
     full_until: u64,
@@ -191,6 +193,7 @@ impl Cluster {
                 from_shards: Vec::new(),
                 paused_until: 0,
                 owed_us: 0,
+                starved_until: 0,
                 aimed: aim::Aimed::default(),
                 full_until: 0,
                 stop_down_us: None,

@@ -41,14 +41,9 @@ impl Cluster {
         let Some(broker) = this.broker.as_ref().filter(|_| cost_percent > 0 && (self.is_buggy || is_starving)) else { return };
         let (tick_us, replicas) = (1_000 * self.shape.raft.tick_ms, n64(broker.revised_replicas().count().max(REPLICAS_MIN)));
         this.owed_us += effort * tick_us * cost_percent / 100 / replicas;
-        // The threads of a process share a slice, so a shard can't take it away from shard 0, which has to send its results.
-        let soon = self.now + self.shape.round_us_max;
-        let is_hub_due = !this.shards.is_empty() && this.is_round_due;
-        if is_hub_due || this.shards.iter().any(|thread| thread.is_under_way(self.now, soon)) {
-            return;
-        }
         if this.owed_us >= draw(self.seed, Stream::Schedule, &[n64(node), u64::MAX]).between(tick_us, SLICE_TICKS_MAX * tick_us) {
             let us = std::mem::take(&mut this.owed_us);
+            this.starved_until = self.now + us;
             self.pause(node, us);
         }
     }

@@ -29,13 +29,6 @@ pub(super) struct ShardThread {
     arrives_at: u64,
 }
 
-impl ShardThread {
-    /// Whether it has a round, or its results arrive, until about `soon`.
-    pub(super) fn is_under_way(&self, now: u64, soon: u64) -> bool {
-        self.work_at.into_iter().chain((self.arrives_at > now).then_some(self.arrives_at)).any(|at| at <= soon + WAY_US_MAX)
-    }
-}
-
 /// The numbers of shards with which brokers start.
 #[derive(Debug)]
 pub(crate) struct ShardCounts {

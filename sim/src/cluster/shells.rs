@@ -127,7 +127,9 @@ impl Cluster {
                 return;
             }
             for (node, this) in self.nodes.iter().enumerate() {
-                shells.set_paused(node, now < this.paused_until);
+                // A socket of madsim yields one write per millisecond, and a real one all that waits. So the readers of a broker that lacks
+                // CPU time go on: its short turns would never empty the sockets.
+                shells.set_paused(node, now < this.paused_until && this.starved_until < this.paused_until);
                 if now < this.paused_until {
                     until = until.min(this.paused_until);
                 }
