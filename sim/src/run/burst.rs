@@ -41,6 +41,8 @@ impl Run {
             let what =
                 format!("Shards share the free space, but broker {node} took {} batches where {FITTING} fit.", taken().count());
             self.cluster.fail(FailureKind::Safety, "reserve", what);
+        } else if answers.is_empty() && !self.is_cut_short() {
+            self.cluster.fail(FailureKind::Liveness, "order", format!("Broker {node} has answered no batch for {TOPIC}."));
         }
     }
 
