@@ -3,7 +3,7 @@
 //!
 //! A connection's task decodes each request with [`Connection`], and checks its records, before the broker's main loop (the
 //! *node*) sees it. For a topic with `compression.type`, [`Host::work`] recompresses the batches; only this connection waits.
-//! Each thread that serves clients lists its connections in one [`Clients`] (`shards.rs`). These limits hold for all threads
+//! Each thread that serves clients lists its connections in one [`Clients`] (`threads.rs`). These limits hold for all threads
 //! together (`census.rs`):
 //! - At most `connections_max` connections are open. At the limit, a new connection replaces the oldest one that has not sent a
 //!   request. If there is none, or the address exceeds `connections_per_address_max`, the broker closes the new connection.
@@ -18,11 +18,11 @@ mod admission;
 mod census;
 mod courier;
 mod reader;
-mod shards;
+mod threads;
 mod visitor;
 
-pub(crate) use shards::{Order, Setup, Shards};
-pub use shards::{Shard, ShardStarter};
+pub(crate) use threads::{ClientThreads, Order, Setup};
+pub use threads::{Shard, ShardStarter};
 
 use crate::bell::Bell;
 use crate::client_counters::{Asked, ClientCounters};
@@ -48,11 +48,11 @@ use ottla_core::log::{Compaction, TimeSearch};
 use ottla_core::record::{Intakes, TopicIntake};
 use ottla_core::time::Instant;
 use reader::read;
-use shards::Neighbours;
 use slog::{Logger, debug, info, warn};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
+use threads::Neighbours;
 
 /// Milliseconds between two searches for idle and abusive connections.
 const SWEEP_MS: u64 = 1_000;
@@ -324,9 +324,9 @@ impl Clients {
     fn evict(&self, stranger: Option<ConnectionId>) {
         let Some(stranger) = stranger else { return };
         self.0.counters.note(|counters| counters.sent_away += 1);
-        match self.0.neighbours.census.shard_of(stranger) {
-            shard if shard == self.0.neighbours.own => self.with(stranger, |client| self.leave(client, EVICTED)),
-            shard => self.0.neighbours.send(shard, vec![Order::Evict(stranger)]),
+        match self.0.neighbours.census.thread_of(stranger) {
+            thread if thread == self.0.neighbours.own => self.with(stranger, |client| self.leave(client, EVICTED)),
+            thread => self.0.neighbours.send(thread, vec![Order::Evict(stranger)]),
         }
     }
 

@@ -25,7 +25,7 @@ pub use stores::Stores;
 
 use crate::bell::yield_once;
 use crate::chronicle::Chronicle;
-use crate::client::{Order, Shards};
+use crate::client::{ClientThreads, Order};
 use crate::event_line::Recorded;
 use crate::host::{Disk, Host};
 use crate::inbox::{Fact, InboxReceiver};
@@ -57,7 +57,7 @@ pub struct Node<H: Host, M = Box<Broker>> {
     shards: Option<(Box<dyn ShardRunner>, ShardTimes)>,
     inbox: InboxReceiver,
     alarm: alarm::Alarm,
-    clients: Shards,
+    clients: ClientThreads,
     reception: Arc<Reception>,
     peers: Peers,
     outputs: Outputs,

@@ -13,9 +13,9 @@ use ottla_core::ids::ConnectionId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// The connections of all shards.
+/// The connections of all threads.
 pub(crate) struct Census {
-    shards: u64,
+    threads: u64,
     seats: Mutex<Seats>,
     queued_bytes: AtomicUsize,
 }
@@ -50,19 +50,19 @@ pub(super) enum Full {
 }
 
 impl Census {
-    pub(super) fn new(shards: usize) -> Census {
-        Census { shards: shards as u64, seats: Mutex::default(), queued_bytes: AtomicUsize::new(0) }
+    pub(super) fn new(threads: usize) -> Census {
+        Census { threads: threads as u64, seats: Mutex::default(), queued_bytes: AtomicUsize::new(0) }
     }
 
-    /// The shard that serves a connection. Its id says so.
-    pub(super) fn shard_of(&self, connection: ConnectionId) -> usize {
-        if self.shards == 1 { 0 } else { usize::try_from(connection.0 % self.shards).unwrap_or_default() }
+    /// The thread that serves a connection. Its id says so.
+    pub(super) fn thread_of(&self, connection: ConnectionId) -> usize {
+        if self.threads == 1 { 0 } else { usize::try_from(connection.0 % self.threads).unwrap_or_default() }
     }
 
-    /// Seats a new connection of a shard. Returns its id, and the stranger that lost its seat to it.
+    /// Seats a new connection of a thread. Returns its id, and the stranger that lost its seat to it.
     pub(super) fn enter(
         &self,
-        shard: usize,
+        thread: usize,
         address: &str,
         limits: &ClientLimits,
     ) -> Result<(ConnectionId, Option<ConnectionId>), Full> {
@@ -74,7 +74,7 @@ impl Census {
             return Err(Full::Broker);
         }
         let evicted = if seats.taken.len() >= limits.connections_max { Some(seats.evict().ok_or(Full::Broker)?) } else { None };
-        let id = ConnectionId(seats.entered * self.shards + shard as u64);
+        let id = ConnectionId(seats.entered * self.threads + thread as u64);
         seats.entered += 1;
         *seats.addresses.entry(address.to_string()).or_default() += 1;
         seats.taken.insert(id, address.to_string());

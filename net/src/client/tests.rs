@@ -26,10 +26,10 @@ fn clients(connections_max: usize) -> Clients {
 }
 
 fn limited(limits: ClientLimits) -> Clients {
-    shard(limits, Neighbours::of(1).remove(0).0)
+    thread(limits, Neighbours::of(1).remove(0).0)
 }
 
-fn shard(limits: ClientLimits, neighbours: Neighbours) -> Clients {
+fn thread(limits: ClientLimits, neighbours: Neighbours) -> Clients {
     Clients::new(Setup { inbox: Inbox::new().0, limits, log: Logger::root(Discard, o!()), reception: Arc::default() }, neighbours)
 }
 
@@ -63,23 +63,23 @@ fn at_the_bound_the_oldest_stranger_makes_room_and_known_clients_stay() {
     assert!(enter(&clients).is_some());
 }
 
-/// Two shards of one broker, and a function that lets the first one take its orders and counts them.
-fn two_shards(limits: &ClientLimits) -> (Clients, Clients, impl FnMut() -> usize + use<>) {
+/// Two threads of one broker, and a function that lets the first one take its orders and counts them.
+fn two_threads(limits: &ClientLimits) -> (Clients, Clients, impl FnMut() -> usize + use<>) {
     let mut places = Neighbours::of(2);
     let (neighbours, mut mailbox) = places.remove(0);
-    let first = shard(limits.clone(), neighbours);
+    let first = thread(limits.clone(), neighbours);
     let obedient = first.clone();
     let deliver = move || {
         let orders = mailbox.try_recv().unwrap_or_default();
         orders.into_iter().map(|order| obedient.obey(&Streams, order, NOW)).count()
     };
-    (first, shard(limits.clone(), places.remove(0).0), deliver)
+    (first, thread(limits.clone(), places.remove(0).0), deliver)
 }
 
 #[test]
 fn the_bounds_of_connections_hold_across_threads() {
     let limits = ClientLimits { connections_max: 2, connections_per_address_max: 1, ..ClientLimits::default() };
-    let (first, second, mut deliver) = two_shards(&limits);
+    let (first, second, mut deliver) = two_threads(&limits);
     let stranger = enter_from(&first, "10.0.0.1:1").expect("room");
     assert!(enter_from(&second, "10.0.0.1:2").is_none(), "the address has its share");
     for from in ["10.0.0.2:1", "10.0.0.3:1"] {
@@ -91,7 +91,7 @@ fn the_bounds_of_connections_hold_across_threads() {
 
 #[test]
 fn a_thread_that_frees_the_queue_wakes_the_others() {
-    let (first, second, mut deliver) = two_shards(&ClientLimits { queued_bytes_max: Some(10), ..ClientLimits::default() });
+    let (first, second, mut deliver) = two_threads(&ClientLimits { queued_bytes_max: Some(10), ..ClientLimits::default() });
     let (waiting, asking) = (enter(&first).expect("room"), enter(&second).expect("room"));
     ask(&second, &asking);
     second.count(&asking);
@@ -305,7 +305,7 @@ impl std::task::Wake for Alarm {
 
 #[test]
 fn a_closed_connection_fills_the_queue_until_the_node_has_taken_its_requests() {
-    let (first, second, mut deliver) = two_shards(&ClientLimits { queued_bytes_max: Some(10), ..ClientLimits::default() });
+    let (first, second, mut deliver) = two_threads(&ClientLimits { queued_bytes_max: Some(10), ..ClientLimits::default() });
     let (waiting, asking) = (enter(&first).expect("room"), enter(&second).expect("room"));
     let alarm = Arc::new(Alarm::default());
     waiting.reader.listen(&Context::from_waker(&alarm.clone().into()));

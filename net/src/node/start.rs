@@ -3,7 +3,7 @@
 use super::remote::NoStore;
 use super::{Machine, Node};
 use crate::chronicle::Chronicle;
-use crate::client::{Setup, ShardStarter, Shards};
+use crate::client::{ClientThreads, Setup, ShardStarter};
 use crate::client_limits::ClientLimits;
 use crate::host::Host;
 use crate::inbox::{Inbox, InboxReceiver};
@@ -76,7 +76,7 @@ impl<H: Host, M: Machine> Node<H, M> {
         let (book, log) = (&settings.book, component("clients"));
         let reception = Arc::new(Reception::new(settings.reception, book.seed, log.clone(), settings.audit.clone()));
         let setup = Setup { inbox: sender.clone(), limits: settings.limits, log, reception: reception.clone() };
-        let clients = Shards::start(&host, setup, settings.threads);
+        let clients = ClientThreads::start(&host, setup, settings.threads);
         let remote = Box::new(NoStore(sender.clone()));
         let peers = Peers::in_topology(topology, settings.book, sender, component("peers"));
         let chronicle = Chronicle::new(&settings.log);

@@ -1,10 +1,8 @@
-//! [`Shards`]: carries the responses and other outputs of the broker's main loop to the threads that serve client connections.
+//! [`ClientThreads`]: carries the responses and other outputs of the broker's main loop to the threads that serve client connections.
 //!
-//! A *shard* is the set of client connections ([`Clients`]) of one thread. Shard 0 runs on the thread of the broker's main loop,
-//! which calls it directly. The loop sends each other shard one batch of commands ([`Order`]s) per pass, such as responses to
-//! write. A shard's queue of commands needs no limit of its own, because each connection limits its requests in flight.
-//!
-//! These are not the shards of a broker's partitions, which `node/shards.rs` runs.
+//! Each thread has its own connections ([`Clients`]). Thread 0 is that of the broker's main loop,
+//! which calls it directly. The loop sends each other thread one batch of commands ([`Order`]s) per pass, such as responses to
+//! write. A thread's queue of commands needs no limit of its own, because each connection limits its requests in flight.
 
 use super::census::Census;
 use super::{Clients, EVICTED};
@@ -22,7 +20,7 @@ use ottla_core::time::Instant;
 use slog::Logger;
 use std::sync::Arc;
 
-/// Something that a shard must do or know.
+/// Something that a thread must do or know.
 pub(crate) enum Order {
     /// Hand a response to its connection.
     Reply { connection: ConnectionId, number: RequestNumber, frame: Option<Vec<Bytes>> },
@@ -32,7 +30,7 @@ pub(crate) enum Order {
     Pause { connection: ConnectionId, ms: u64 },
     /// Take over changes of `compression.type`.
     Intakes(Vec<TopicIntake>),
-    /// Close a stranger whose seat a connection of another shard has taken.
+    /// Close a stranger whose seat a connection of another thread has taken.
     Evict(ConnectionId),
     /// Read again: the queued bytes are below their bound.
     Resume,
@@ -42,7 +40,7 @@ pub(crate) enum Order {
     Finish(u64, oneshot::Sender<bool>),
 }
 
-/// The values that all shards of a broker have in common.
+/// The values that all threads of a broker have in common.
 #[derive(Clone)]
 pub(crate) struct Setup {
     pub(crate) inbox: Inbox,
@@ -51,7 +49,7 @@ pub(crate) struct Setup {
     pub(crate) reception: Arc<Reception>,
 }
 
-/// A shard's place among the others.
+/// A thread's place among the others.
 #[derive(Clone)]
 pub(super) struct Neighbours {
     pub(super) own: usize,
@@ -59,7 +57,7 @@ pub(super) struct Neighbours {
     mailboxes: Vec<mpsc::UnboundedSender<Vec<Order>>>,
 }
 
-/// The share of one network thread in the clients, on its way to that thread.
+/// The share of one network thread in the clients, on its way to that thread. It is no shard of the broker's partitions.
 pub struct Shard {
     setup: Setup,
     neighbours: Neighbours,
@@ -69,31 +67,31 @@ pub struct Shard {
 /// Takes a [`Shard`] to a network thread, and calls [`Shard::serve`] there.
 pub type ShardStarter = Box<dyn FnOnce(Shard)>;
 
-/// All shards, as the node sees them.
-pub(crate) struct Shards {
-    /// The shard of the node's own thread.
+/// All threads, as the node sees them.
+pub(crate) struct ClientThreads {
+    /// The connections of the node's own thread.
     pub(crate) home: Clients,
-    /// The orders of this round for shard 1, 2 and so on.
+    /// The orders of this round for thread 1, 2 and so on.
     batches: Vec<Vec<Order>>,
 }
 
 impl Neighbours {
-    /// The places of so many shards, and their mailboxes.
-    pub(super) fn of(shards: usize) -> Vec<(Neighbours, mpsc::UnboundedReceiver<Vec<Order>>)> {
-        let census = Arc::new(Census::new(shards));
-        let (mailboxes, receivers): (Vec<_>, Vec<_>) = (0..shards).map(|_| mpsc::unbounded()).unzip();
+    /// The places of so many threads, and their mailboxes.
+    pub(super) fn of(threads: usize) -> Vec<(Neighbours, mpsc::UnboundedReceiver<Vec<Order>>)> {
+        let census = Arc::new(Census::new(threads));
+        let (mailboxes, receivers): (Vec<_>, Vec<_>) = (0..threads).map(|_| mpsc::unbounded()).unzip();
         let place = |own| Neighbours { own, census: census.clone(), mailboxes: mailboxes.clone() };
         receivers.into_iter().enumerate().map(|(own, mailbox)| (place(own), mailbox)).collect()
     }
 
-    /// Drops the orders if the shard has ended.
-    pub(super) fn send(&self, shard: usize, orders: Vec<Order>) {
-        let _ = self.mailboxes[shard].unbounded_send(orders);
+    /// Drops the orders if the thread has ended.
+    pub(super) fn send(&self, thread: usize, orders: Vec<Order>) {
+        let _ = self.mailboxes[thread].unbounded_send(orders);
     }
 
-    /// Lets the connections of all other shards read again.
+    /// Lets the connections of all other threads read again.
     pub(super) fn resume_others(&self) {
-        (0..self.mailboxes.len()).filter(|shard| *shard != self.own).for_each(|shard| self.send(shard, vec![Order::Resume]));
+        (0..self.mailboxes.len()).filter(|thread| *thread != self.own).for_each(|thread| self.send(thread, vec![Order::Resume]));
     }
 }
 
@@ -108,9 +106,9 @@ impl Shard {
     }
 }
 
-impl Shards {
-    /// Makes the shard of this thread, and starts one for each starter.
-    pub(crate) fn start<H: Host>(host: &H, setup: Setup, starters: Vec<ShardStarter>) -> Shards {
+impl ClientThreads {
+    /// Prepares this thread, and one for each starter.
+    pub(crate) fn start<H: Host>(host: &H, setup: Setup, starters: Vec<ShardStarter>) -> ClientThreads {
         let mut places = Neighbours::of(1 + starters.len());
         let (neighbours, mailbox) = places.remove(0);
         let batches: Vec<_> = starters.iter().map(|_| Vec::new()).collect();
@@ -121,18 +119,18 @@ impl Shards {
         if !batches.is_empty() {
             host.spawn(take_orders(home.clone(), host.clone(), mailbox));
         }
-        Shards { home, batches }
+        ClientThreads { home, batches }
     }
 
-    /// Gives an order to the shard of a connection.
+    /// Gives an order to the thread of a connection.
     pub(crate) fn address<H: Host>(&mut self, host: &H, connection: ConnectionId, order: Order, now: Instant) {
-        match self.home.0.neighbours.census.shard_of(connection) {
+        match self.home.0.neighbours.census.thread_of(connection) {
             0 => self.home.obey(host, order, now),
-            shard => self.batches[shard - 1].push(order),
+            thread => self.batches[thread - 1].push(order),
         }
     }
 
-    /// Gives an order to each shard.
+    /// Gives an order to each thread.
     pub(crate) fn broadcast<H: Host>(&mut self, host: &H, order: impl Fn() -> Order, now: Instant) {
         self.home.obey(host, order(), now);
         self.batches.iter_mut().for_each(|batch| batch.push(order()));
@@ -140,12 +138,12 @@ impl Shards {
 
     /// Sends the orders of this round.
     pub(crate) fn flush(&mut self) {
-        for (shard, batch) in (1..).zip(&mut self.batches).filter(|(_, batch)| !batch.is_empty()) {
-            self.home.0.neighbours.send(shard, std::mem::take(batch));
+        for (thread, batch) in (1..).zip(&mut self.batches).filter(|(_, batch)| !batch.is_empty()) {
+            self.home.0.neighbours.send(thread, std::mem::take(batch));
         }
     }
 
-    /// Sums up the clients of all shards, and calls `then` with them.
+    /// Sums up the clients of all threads, and calls `then` with them.
     pub(crate) fn report<H: Host>(&self, host: &H, then: impl FnOnce(ClientMetrics) + 'static) {
         let mut clients = self.home.metrics(host.now().monotonic);
         if self.batches.is_empty() {
@@ -158,7 +156,7 @@ impl Shards {
         });
     }
 
-    /// Closes the connections of all shards within `ms`. Returns whether all replies were written.
+    /// Closes the connections of all threads within `ms`. Returns whether all replies were written.
     pub(crate) async fn close_all_within<H: Host>(&self, host: &H, ms: u64) -> bool {
         let home = self.home.close_all_within(host, ms);
         if self.batches.is_empty() {
@@ -170,9 +168,9 @@ impl Shards {
     }
 
     fn ask_others<T>(&self, order: impl Fn(oneshot::Sender<T>) -> Order) -> Vec<oneshot::Receiver<T>> {
-        let ask = |shard| {
+        let ask = |thread| {
             let (sender, answer) = oneshot::channel();
-            self.home.0.neighbours.send(shard, vec![order(sender)]);
+            self.home.0.neighbours.send(thread, vec![order(sender)]);
             answer
         };
         (1..=self.batches.len()).map(ask).collect()
