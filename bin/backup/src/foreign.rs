@@ -4,7 +4,7 @@ use crate::cluster::Cluster;
 use crate::error::Result;
 use crate::topics::Topic;
 use ottla_client::{Failure, Resource, Target, TopicPartition};
-use ottla_core::api::backup::{read_again_setting, replicas_differ_setting};
+use ottla_core::api::backup::{COMPARE_ALL_SETTING, read_again_setting, replicas_differ_setting};
 use ottla_core::api::damage::{DamageOrder, DamageReport, is_crowded};
 use ottla_core::raft::NOT_RECORDED;
 use std::collections::BTreeSet;
@@ -19,6 +19,8 @@ pub(crate) struct Findings {
     pub misread: BTreeSet<TopicPartition>,
     /// A sentence for each reason why a leader may still serve such a batch.
     pub doubts: BTreeSet<String>,
+    /// Whether a broker has ever found one. The operator may have deleted the name of its partition.
+    pub has_history: bool,
 }
 
 /// The topic and the partition of such a sentence. Manifests keep the sentences, so their beginning must not change.
@@ -40,7 +42,7 @@ impl Cluster {
     pub(crate) async fn findings(&mut self, topics: impl IntoIterator<Item = &Topic>) -> Result<Findings> {
         let settings = self.client.configs_async(&Resource { kind: Resource::BROKER, name: String::new() }, &[]).await?;
         let names: BTreeSet<String> = settings.iter().map(|it| it.name.to_string()).collect();
-        let mut findings = Findings::default();
+        let mut findings = Findings { has_history: names.contains(COMPARE_ALL_SETTING), ..Findings::default() };
         for at in topics.into_iter().flat_map(Topic::partitions) {
             let is_tied = names.contains(&replicas_differ_setting(&at.topic, at.partition));
             findings.doubts.extend(is_tied.then(|| tie(&at)));

@@ -192,10 +192,11 @@ fn a_backup_or_a_move_after_the_repair_inherits_no_foreign_batch() {
     set_others(&cluster, None);
     cluster.scrub();
     cluster.wait_for_record();
-    let refused = target.tool(&Vec::from_iter(crate::adopt::FINISH.split(' ')));
-    assert!(!refused.status.success() && String::from_utf8_lossy(&refused.stderr).contains("differ"), "{refused:?}");
     cluster.restart();
     cluster.print(&format!("backup create --to {place}"));
+    cluster.print("config delete --all-brokers backup.read.again.orders-0");
+    let refused = target.tool(&Vec::from_iter(crate::adopt::FINISH.split(' ')));
+    assert!(!refused.status.success() && String::from_utf8_lossy(&refused.stderr).contains("differ"), "{refused:?}");
     cluster.print(&format!("backup restore --from {place} --topic orders --as again"));
     cluster.expect("again", 0..RECORDS);
     cluster.finish();

@@ -36,6 +36,11 @@ pub fn read_again_setting(topic: &str, partition: i32) -> String {
     format!("backup.read.again.{topic}-{partition}")
 }
 
+/// Brokers set this with each such setting, which an operator deletes for the sake of backups. This one stays, and makes
+/// `ottla adopt finish` compare all partitions.
+#[doc(hidden)]
+pub const COMPARE_ALL_SETTING: &str = "adopt.compare.all";
+
 /// While all brokers have this setting, the partition's leader may serve a batch of another one. Only the operator deletes it.
 #[doc(hidden)]
 #[must_use]

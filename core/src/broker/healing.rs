@@ -1,7 +1,7 @@
 //! The operator's way to damaged files, their repair and the scrubber. `raft/replicas/healing.rs` does the work.
 
 use super::Broker;
-use crate::api::backup::{read_again_setting, replicas_differ_setting};
+use crate::api::backup::{COMPARE_ALL_SETTING, read_again_setting, replicas_differ_setting};
 use crate::config::{Change, Edit, values_bytes};
 use crate::controller::{ConfigChange, ConfigResource, ConfigTarget, ControllerRequest, HEALING_LEVEL};
 use crate::disk::FileName;
@@ -78,7 +78,8 @@ impl Broker {
         self.local.replicas.tied_logs().for_each(|log_id| _ = is_missing(log_id, replicas_differ_setting));
         if !edits.is_empty() && self.backups_warned_until <= now.monotonic {
             self.backups_warned_until = now.monotonic.plus_ms(WARNING_PAUSE_MS);
-            edits.truncate(FINDINGS_AT_ONCE);
+            edits.truncate(FINDINGS_AT_ONCE - 1);
+            edits.push((COMPARE_ALL_SETTING.to_owned(), Edit::Set("true".to_owned())));
             let changes =
                 vec![ConfigChange { target: ConfigTarget::Other(ConfigResource::AllBrokers), change: Change::Edit(edits) }];
             self.report(super::shards::Report::Controller(Box::new(ControllerRequest::AlterConfigs {

@@ -14,6 +14,7 @@ use crate::mutant::Mutant;
 use crate::progress::{Progress, warn};
 use crate::topics::{Pair, Topic};
 use ottla_client::{LATEST, Resource, TopicPartition};
+use ottla_core::api::backup::COMPARE_ALL_SETTING;
 use ottla_core::coordinator::group::adopted::FINISH_CLIENT_ID;
 use ottla_core::ids::Offset;
 use ottla_core::protocol::ErrorCode;
@@ -72,11 +73,16 @@ impl Finish {
         // While `ottla adopt` was away, the source may have compacted a tombstone or a marker away.
         let mut doubted = survey.partitions();
         let known = or_nothing("reports of damage", clusters.source.doubts_of_leaders(survey.originals()).await)?;
-        let Findings { misread, doubts } = or_nothing("findings of damage", clusters.source.findings(survey.originals()).await)?;
+        let Findings { misread, doubts, has_history } =
+            or_nothing("findings of damage", clusters.source.findings(survey.originals()).await)?;
         if let Some(doubt) = doubts.union(&known).next() {
             return Err(format!("at the source, {doubt}").into());
         }
-        doubted.retain(|(pair, at)| pair.original.is_compacted() && !self.skip_verify || misread.contains(at));
+        if has_history {
+            say!("Comparing all partitions, because the source has once had a batch in a wrong one ({COMPARE_ALL_SETTING}).");
+        } else {
+            doubted.retain(|(pair, at)| pair.original.is_compacted() && !self.skip_verify || misread.contains(at));
+        }
         super::status::require_equal(&self.options, &doubted).await?;
         let opened = some_of(opened(&mut clusters.target, &self.options, &survey).await?);
         if !opened.is_empty() {

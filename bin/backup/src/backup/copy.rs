@@ -117,8 +117,8 @@ impl<'a> Copier<'a> {
             if misread.contains(&at) && locked(&self.logs).remove(&folder(topic, at.partition)).is_some() {
                 warn(format!(
                     "earlier backups may have a batch of another partition in {at}, so this one reads it again; when \
-                     `ottla damage scrub` has passed, each place has a backup from after that, and no adoption from this cluster is \
-                     unfinished, run `ottla config delete --all-brokers {name}`"
+                     `ottla damage scrub` has passed, and each place has a backup from after that, \
+                     run `ottla config delete --all-brokers {name}`"
                 ));
             }
         }

@@ -81,7 +81,7 @@ impl Create {
         let owner = cluster.identified_owner().await?;
         let copier = if self.full { Copier::full(repository).await } else { Copier::incremental(repository).await }?;
         let chosen = self.topics(cluster).await?;
-        let Findings { misread, mut doubts } = cluster.findings(&chosen).await?;
+        let Findings { misread, mut doubts, .. } = cluster.findings(&chosen).await?;
         copier.distrust(&misread, &chosen);
         let (topics, Cut { mut groups, time_ms, .. }) = self.copy_to_a_cut(cluster, &copier).await?;
         keep_topics(&mut groups, |name| topics.binary_search_by(|topic| topic.name.as_str().cmp(name)).is_ok());
