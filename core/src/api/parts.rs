@@ -84,12 +84,12 @@ pub(crate) fn divide(
 ) -> (Vec<(u8, Ask)>, ProduceOrder) {
     if let Ask::Produce { request, batches } = ask {
         let order = ProduceOrder::of(request, request.acks == 0);
-        let parts = divide_batches(cluster, owner, version, request, core::mem::take(batches));
+        let parts = divide_batches(cluster, owner, version, request, core::mem::take(batches), bits);
         return (parts.map(|(shard, (request, batches))| (shard, Ask::Produce { request, batches })).collect(), order);
     }
     if let Ask::Import(import) = ask {
         let order = ProduceOrder::of(&import.request, false);
-        let parts = divide_batches(cluster, owner, version, &mut import.request, core::mem::take(&mut import.runs));
+        let parts = divide_batches(cluster, owner, version, &mut import.request, core::mem::take(&mut import.runs), bits);
         return (
             parts.map(|(shard, (request, runs))| (shard, Ask::Import(Box::new(ImportRequest { request, runs })))).collect(),
             order,
@@ -115,14 +115,21 @@ fn divide_batches<T>(
     version: i16,
     request: &mut ProduceRequest,
     batches: Vec<T>,
+    bits: u32,
 ) -> impl Iterator<Item = (u8, (ProduceRequest, Vec<T>))> + use<T> {
+    // Twice a fair share, so that a list seldom has to move as it grows.
+    let room = |all: usize| all.min(2 * all.div_ceil(bits.count_ones() as usize));
+    let batches_room = room(batches.len());
     let (mut batches, mut parts) = (batches.into_iter(), SortedMap::<u8, (ProduceRequest, Vec<T>)>::new());
     for mut topic in core::mem::take(&mut request.topic_data) {
-        let (known, mut begun) = (produced_topic(cluster, version, &topic), 0_u32);
+        let (known, partitions, mut begun) = (produced_topic(cluster, version, &topic), topic.partition_data.len(), 0_u32);
         for (data, batch) in core::mem::take(&mut topic.partition_data).into_iter().zip(&mut batches) {
             let shard = owner_in(known, data.index, owner);
-            let (part, own) = parts.entry(shard).or_insert_with(|| (request.clone(), Vec::new()));
-            part.topic_data.extend((begun >> shard & 1 == 0).then(|| topic.clone()));
+            let (part, own) = parts.entry(shard).or_insert_with(|| (request.clone(), Vec::with_capacity(batches_room)));
+            part.topic_data.extend(
+                (begun >> shard & 1 == 0)
+                    .then(|| TopicData { partition_data: Vec::with_capacity(room(partitions)), ..topic.clone() }),
+            );
             begun |= 1 << shard;
             part.topic_data.last_mut().expect("the topic has begun").partition_data.push(data);
             own.push(batch);
@@ -165,6 +172,7 @@ impl ProduceOrder {
         response.responses.dedup_by(|next, first| {
             let is_same = (&next.name, next.topic_id) == (&first.name, first.topic_id);
             if is_same {
+                first.partition_responses.reserve(places(first).1.len().saturating_sub(first.partition_responses.len()));
                 first.partition_responses.append(&mut next.partition_responses);
             }
             is_same
