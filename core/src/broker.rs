@@ -141,7 +141,7 @@ pub struct Broker {
     settings: BrokerSettings,
     /// Replicas and what this broker knows of the cluster.
     pub(crate) local: Local,
-    /// Empty except in shard 0.
+    /// Empty except in shard 0, as the invariants check.
     pub(crate) control: Control,
     ties: shards::Ties,
     /// Requests that came before this broker registered with the controller.
@@ -226,6 +226,16 @@ pub(crate) struct Control {
     /// The shell empties it after each step.
     store_checks: std::collections::VecDeque<StoreCheck>,
     throttling: quotas::Throttling,
+}
+
+impl Control {
+    /// Whether it has nothing that a client or the operator waits for.
+    pub(crate) fn is_unused(&self) -> bool {
+        self.sessions.len() + self.store_checks.len() + self.open_controllers.len() == 0
+            && self.coordinators.logs().is_empty()
+            && self.refused_topic.is_none()
+            && self.broker_changes == 0
+    }
 }
 
 impl Broker {

@@ -160,6 +160,7 @@ fn is_news<T: Copy + PartialEq>(known: &mut Option<T>, revision: T) -> bool {
 }
 
 fn check_requests(broker: &Broker) {
+    assert!(broker.local.replicas.shard().is_first() || broker.control.is_unused(), "only shard 0 uses its `Control`");
     broker.before_registration.check_invariants();
     broker.control.first_leaders.check_invariants(&broker.parking);
     broker.parking.check_invariants();

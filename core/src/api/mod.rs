@@ -14,6 +14,8 @@
 //!    - `waits_in_the_broker`: the file has a job that the broker keeps until the answer is complete. This costs more than a
 //!      line: a variant of `Work` in `broker/work.rs`, and an arm wherever the compiler then asks for one in
 //!      `broker/requests.rs`. Example: `delete_records.rs`.
+//!
+//!    If the handler reads or writes replicas, name its partitions in `api/parts.rs`. Otherwise it sees only those of shard 0.
 //! 3. If no request to the controller makes the change yet, add one: see `controller/mod.rs`.
 //! 4. Compare the answers with a real Kafka. `tests/lanes/probe.py` sends the same requests to both, and `tests/golden/` keeps
 //!    Kafka's answers.

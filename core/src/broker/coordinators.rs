@@ -74,7 +74,7 @@ macro_rules! kinds {
             }
 
             /// All logs that have a coordinator here.
-            fn logs(&self) -> Vec<LogId> {
+            pub(super) fn logs(&self) -> Vec<LogId> {
                 let mut logs = Vec::new();
                 $($(#[$only])* logs.extend(self.$field.runtime.logs());)*
                 logs
@@ -237,7 +237,7 @@ impl Broker {
 
     /// The leadership of a log changed: its coordinator may have to start or to end.
     pub(super) fn look_at_coordinator(&mut self, now: Now, log_id: LogId, out: &mut Outputs) {
-        if log_id == LogId::CONTROLLER {
+        if log_id == LogId::CONTROLLER || !self.place().is_first() {
             return;
         }
         if self.local.replicas.group(log_id).is_some_and(|raft| raft.is_serving()) {
