@@ -87,7 +87,7 @@ impl Replicas {
             let parts = span.survey(&data.split_to(data.len().min(span.length as usize)));
             let has_gap = parts.iter().any(Part::is_gap);
             if has_gap && self.group(log_id).is_some_and(|group| group.log().holes().is_empty()) {
-                self.suspect(span.file, span.positions());
+                self.note_survey(log_id, span, &parts);
             }
             for part in parts.iter().filter(|part| part.is_first_sure) {
                 // Next to damage, only its offset shows that a batch is counted right.
