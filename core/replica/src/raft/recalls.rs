@@ -46,9 +46,13 @@
 //! replica of the controller's log may not vote. The replica asks the other voters. If all answer that they have no Raft state
 //! either, the cluster is new and the replica may vote (it is *born*). After [`BOOTSTRAP_WAIT_MS`], the replica stops waiting for
 //! one silent voter, if the others are a majority and none has reported Raft state. It never goes on without two voters: both
-//! would later seem to have lost their disks, and would wait for each other for ever. The replica stores the data folder ids of
+//! would later seem to have lost their disks, and earlier releases then wait for each other. The replica stores the data folder ids of
 //! the voters that answered that they have no state. If one of these voters asks later, the replica allows it to vote, too. That
 //! is safe, because such a voter can't have voted or acknowledged entries in the meantime.
+//!
+//! **Several lost disks.** Another voter may answer that it has lost its promises too. That counts as an answer if all such replicas
+//! are fewer than half of the voters. Every majority that has elected a leader or committed an entry then has a voter that
+//! remembers it. And a candidate or leader that has lost its disk counts no old vote or acknowledgement any more.
 //!
 //! If two of a Raft group's three voters lose their disks at the same time, neither votes again, and the group can't elect a
 //! leader. The remaining voter can't tell them all the votes that they had cast and all the entries that they had acknowledged.
@@ -97,6 +101,8 @@ struct Inquiry {
     is_asked: bool,
     /// The epoch of the members.
     epoch: u64,
+    /// So many of the others may have lost their promises too.
+    forgetful_max: usize,
 }
 
 /// All open questions of this broker.
@@ -136,7 +142,17 @@ impl Recalls {
     pub(super) fn begin(&mut self, log_id: LogId, others: Vec<BrokerId>, is_mute: bool) {
         let begins_at = if is_mute { self.began_at } else { self.began_at.plus_ms(RECALL_AGAIN_MS) };
         let answers = SortedMap::new();
-        let inquiry = Inquiry { others, round: 1, answers, lives: None, begins_at, has_past: false, is_asked: false, epoch: 0 };
+        let inquiry = Inquiry {
+            others,
+            round: 1,
+            answers,
+            lives: None,
+            begins_at,
+            has_past: false,
+            is_asked: false,
+            epoch: 0,
+            forgetful_max: 0,
+        };
         self.inquiries.insert(log_id, inquiry);
     }
 
@@ -247,6 +263,11 @@ impl Recalls {
         }
     }
 
+    /// The group has so many voters, without one whose vote is changing.
+    pub(super) fn set_voters(&mut self, log_id: LogId, voters: usize) {
+        self.inquiries.entry(log_id).and_modify(|inquiry| inquiry.forgetful_max = voters.saturating_sub(3) / 2);
+    }
+
     /// The result so far. `promises` are those of the replica on this broker.
     pub(super) fn outcome(&mut self, log_id: LogId, promises: Promises, now: Instant, mutant: Mutant) -> Outcome {
         let began_at = self.began_at;
@@ -301,10 +322,13 @@ impl Inquiry {
     fn known(&self) -> Option<Outcome> {
         let mut term = Term::BIRTH;
         let mut floor = Position { term: Term::BIRTH, index: Index::BIRTH };
+        let mut may_forget = self.forgetful_max;
         for other in &self.others {
-            let Some(Answer { told: Told::Something { term: its, last, .. }, .. }) = self.answers.get(other) else { return None };
-            term = term.max(*its);
-            floor = floor.max(*last);
+            match self.answers.get(other)?.told {
+                Told::Something { term: its, last, .. } => (term, floor) = (term.max(its), floor.max(last)),
+                Told::Past => may_forget = may_forget.checked_sub(1)?,
+                Told::Nothing => return None,
+            }
         }
         Some(Outcome::Known { term, floor })
     }
@@ -462,5 +486,24 @@ mod tests {
         let last = Position { term: Term::BIRTH, index: Index::BIRTH };
         let with_me = Told::Something { term: Term::BIRTH, last, is_birth: true };
         assert_eq!(birth([Some(with_me), None], 0), Some(0), "born on another's word, which it does not pass on");
+    }
+
+    #[test]
+    fn only_a_minority_may_have_lost_its_promises() {
+        let recovers = |(voters, lost): (i32, i32)| {
+            let (mut recalls, last) = (Recalls::new(1, Instant(0)), Position { term: Term(7), index: Index(9) });
+            recalls.begin(GROUP, (1..voters).map(BrokerId).collect(), true);
+            recalls.set_voters(GROUP, voters.try_into().expect("few"));
+            let [_, outcome] = [1, 2].map(|round| {
+                for other in 1..voters {
+                    let told = if other < lost { Told::Past } else { Told::Something { term: Term(8), last, is_birth: false } };
+                    recalls.told(BrokerId(other), (1, 1), GROUP, round, told);
+                }
+                recalls.outcome(GROUP, Promises::Unknown, Instant(0), Mutant::None)
+            });
+            outcome == Outcome::Known { term: Term(8), floor: last }
+        };
+        assert_eq!([(2, 1), (5, 2), (6, 2), (7, 3)].map(recovers), [true; 4]);
+        assert_eq!([(3, 2), (4, 2), (5, 3), (6, 3)].map(recovers), [false; 4]);
     }
 }

@@ -136,6 +136,9 @@ impl Replicas {
             // The replica caught up while it was asking again.
             return;
         }
+        if !self.config.mutant.is(Mutant::TwoFoundersMissing) {
+            self.recalls.set_voters(id, group.members().settled_voters().count());
+        }
         let round = match self.recalls.outcome(id, before, now.monotonic, self.config.mutant) {
             Outcome::Open => return,
             Outcome::Birth(with) => {
