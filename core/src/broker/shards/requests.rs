@@ -72,6 +72,7 @@ impl Broker {
         }
         let gathering = Gathering { reply, missing, order, folders, joined: None };
         self.control.hub.gatherings.insert((reply.connection, reply.number), gathering);
+        // Each part keeps the whole frame in memory, so each counts all its bytes.
         for (shard, ask) in asks {
             let (client_id, identity, folders) = (request.client_id.clone(), request.identity.clone(), request.folders.clone());
             self.hand_request(

@@ -105,9 +105,13 @@ impl Broker {
         let verdicts: usize = step.named.values().flatten().map(|(.., types)| PLACE_BYTES + types.len()).sum();
         let bytes = verdicts + PLACE_BYTES * (step.places.len() + step.named.len());
         let part = ReplyTo { number: RequestNumber(number), ..reply.for_part() };
+        let takes_offers = !step.taken.is_empty();
         let order = ShareOrder(spread.job.member.clone(), Task::Step(part, Box::new(step)));
         if shard == 0 {
             self.obey_share_order(now, order, out);
+        } else if takes_offers {
+            // A shard repeats no offer until it hears of this, so it must, and few such steps can wait.
+            self.control.hub.order(shard, Order::Share(Box::new(order)));
         } else {
             self.order_for_client(shard, reply, Order::Share(Box::new(order)), bytes, out);
         }
