@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 pub(crate) const ALL_DOUBTED: &str = "records may be wrong";
 
 /// The findings that the brokers have recorded among their settings.
-#[derive(Default)]
+#[derive(Default, PartialEq, Eq)]
 pub(crate) struct Findings {
     /// The partitions in which a broker has found a batch of another one. Earlier copies may have it.
     pub misread: BTreeSet<TopicPartition>,

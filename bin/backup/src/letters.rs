@@ -25,7 +25,7 @@ const FINALIZE: &str = "Run `ottla cluster finalize`, and then this command agai
 
 impl Cluster {
     /// The format level. Kafka has none. Retries.
-    async fn level(&mut self) -> Result<Option<u16>> {
+    pub(crate) async fn level(&mut self) -> Result<Option<u16>> {
         let request = ApiVersionsRequest {
             client_software_name: "ottla".into(),
             client_software_version: env!("CARGO_PKG_VERSION").into(),

@@ -80,6 +80,10 @@ fn a_partition_without_a_leader_is_a_gap_after_its_earlier_records() {
     let offsets = connect(&first).committed("billing", None).unwrap();
     assert_eq!([0, 1].map(|number| offsets[&at("again", number)].offset), [2, 1]);
 
+    // Earlier records that may have a foreign batch fill no gap.
+    first.print(&words("config set --all-brokers backup.read.again.orders-1=true"));
+    says(&first, &nightly, "offsets from 0 on of partition 1 of topic orders");
+
     second.start_again();
     first.print(&words("cluster wait --brokers 2"));
     let whole = first.print(&nightly).trim().to_owned();

@@ -110,6 +110,26 @@ fn a_backup_fails_if_a_broker_finds_a_foreign_batch_meanwhile() {
 }
 
 #[test]
+fn finish_fails_if_the_source_finds_a_foreign_batch_meanwhile() {
+    let (source, (target, requests)) = (start("late-doubt"), relay::start("late-doubt-copy", IMPORT_CLIENT_ID));
+    produce(&source, "orders", "a\n");
+    follow_through(&source, &target, &requests);
+    let find = || _ = source.print(&words("config set --all-brokers backup.read.again.orders-0=true"));
+    let (is_done, said) = stall(&target, requests, FINISH, ApiKey::Produce, find);
+    assert!(!is_done && said.contains("findings of damage have changed"), "{said}");
+}
+
+/// Adopts, and lets the relay pass all requests meanwhile.
+fn follow_through(source: &Broker, target: &Broker, requests: &Receiver<Held>) {
+    std::thread::scope(|scope| {
+        let copying = scope.spawn(|| drop(follow(source, target, 1)));
+        while !copying.is_finished() {
+            drop(requests.recv_timeout(std::time::Duration::from_millis(20)));
+        }
+    });
+}
+
+#[test]
 fn the_fence_holds_as_soon_as_one_of_its_topics_is_open() {
     let target = start("fence");
     target.print(&words("topic create closed --config ottla.import=test"));
@@ -125,12 +145,7 @@ fn copied_offsets_keep_their_mark_until_the_topics_are_open() {
     let (source, (target, requests)) = (start("marked"), relay::start("marked-copy", IMPORT_CLIENT_ID));
     produce(&source, "orders", "a\n");
     commit(&source, "billing", 1);
-    std::thread::scope(|scope| {
-        let copying = scope.spawn(|| drop(follow(&source, &target, 1)));
-        while !copying.is_finished() {
-            drop(requests.recv_timeout(std::time::Duration::from_millis(20)));
-        }
-    });
+    follow_through(&source, &target, &requests);
     let look = || assert_eq!(offset(&target, "billing"), Some((1, "ottla-adopt:".to_owned())));
     assert!(stall(&target, requests, FINISH, ApiKey::IncrementalAlterConfigs, look).0);
 }

@@ -70,7 +70,8 @@ impl Broker {
         let (cluster, mut edits) = (self.local.controller.state(), Vec::new());
         let mut is_missing = |log_id: LogId, setting: fn(&str, i32) -> String| {
             let name = cluster.place_of(log_id).map(|(topic, partition, _)| setting(&topic.name, partition));
-            let name = name.filter(|name| !cluster.configs(&ConfigResource::AllBrokers).contains_key(name));
+            let recorded = cluster.configs(&ConfigResource::AllBrokers);
+            let name = name.filter(|name| !(recorded.contains_key(name) && recorded.contains_key(COMPARE_ALL_SETTING)));
             edits.extend(name.clone().map(|name| (name, Edit::Set("true".to_owned()))));
             name.is_some()
         };

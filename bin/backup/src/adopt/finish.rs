@@ -28,7 +28,8 @@ pub(super) struct Finish {
     /// The source must get no record for this many milliseconds.
     #[arg(long, value_name = "MS", default_value_t = 5_000)]
     quiet_ms: u32,
-    /// Do not compare the compacted topics. That saves time if `ottla adopt verify` has just passed.
+    /// Do not compare the compacted topics. That saves time if `ottla adopt verify` has just passed. It has no effect if the
+    /// source has the setting adopt.compare.all.
     #[arg(long)]
     skip_verify: bool,
     #[command(flatten)]
@@ -72,16 +73,11 @@ impl Finish {
         let groups = self.groups(&mut clusters.source, &survey).await?;
         // While `ottla adopt` was away, the source may have compacted a tombstone or a marker away.
         let mut doubted = survey.partitions();
-        let known = or_nothing("reports of damage", clusters.source.doubts_of_leaders(survey.originals()).await)?;
-        let Findings { misread, doubts, has_history } =
-            or_nothing("findings of damage", clusters.source.findings(survey.originals()).await)?;
-        if let Some(doubt) = doubts.union(&known).next() {
-            return Err(format!("at the source, {doubt}").into());
-        }
-        if has_history {
+        let findings = require_no_doubt(&mut clusters.source, &survey).await?;
+        if findings.has_history {
             say!("Comparing all partitions, because the source has once had a batch in a wrong one ({COMPARE_ALL_SETTING}).");
         } else {
-            doubted.retain(|(pair, at)| pair.original.is_compacted() && !self.skip_verify || misread.contains(at));
+            doubted.retain(|(pair, at)| pair.original.is_compacted() && !self.skip_verify || findings.misread.contains(at));
         }
         super::status::require_equal(&self.options, &doubted).await?;
         let opened = some_of(opened(&mut clusters.target, &self.options, &survey).await?);
@@ -97,6 +93,9 @@ impl Finish {
         // Ottla keeps the values that it has, so they come only when nothing else can stop this run.
         copy_the_rest(clusters, &survey).await?;
         self.require_no_change(clusters, &survey, &extents, &groups).await?;
+        if require_no_doubt(&mut clusters.source, &survey).await? != findings {
+            return Err("the source's findings of damage have changed meanwhile; run the command again".into());
+        }
         // The mark stays until the topics are open. After a kill, the next run must still know these offsets as copies.
         let ignored = clusters.target.import_offsets(marked(groups.clone()), &survey.followed).await?;
         self.active.check("in Ottla", &ignored)?;
@@ -249,6 +248,20 @@ impl Finish {
         );
         say!("{} topics are open for producers.", copies.len());
         Ok(())
+    }
+}
+
+/// The source's findings of foreign batches. Fails if it may still serve one. Kafka has none.
+async fn require_no_doubt(source: &mut Cluster, survey: &Survey) -> Result<Findings> {
+    if source.level().await?.is_none() {
+        return Ok(Findings::default());
+    }
+    let unknown = |error| format!("the source does not tell whether it has damaged records: {error}");
+    let known = source.doubts_of_leaders(survey.originals()).await.map_err(unknown)?;
+    let findings = source.findings(survey.originals()).await.map_err(unknown)?;
+    match findings.doubts.union(&known).next() {
+        Some(doubt) => Err(format!("at the source, {doubt}").into()),
+        None => Ok(findings),
     }
 }
 

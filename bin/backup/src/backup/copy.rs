@@ -117,7 +117,7 @@ impl<'a> Copier<'a> {
             if misread.contains(&at) && locked(&self.logs).remove(&folder(topic, at.partition)).is_some() {
                 warn(format!(
                     "earlier backups may have a batch of another partition in {at}, so this one reads it again; when \
-                     `ottla damage scrub` has passed, and each place has a backup from after that, \
+                     `ottla damage scrub` has passed, and each place has a later backup with all of this topic, \
                      run `ottla config delete --all-brokers {name}`"
                 ));
             }
@@ -143,11 +143,12 @@ impl<'a> Copier<'a> {
     }
 
     /// The topics of the finished backup. A partition that is away gets the records of this run, or those of an earlier backup of
-    /// `owner` if they reach further.
+    /// `owner` if they reach further and are not `misread`.
     pub(super) async fn finished(
         &self,
         topics: &[Topic],
         away: &BTreeSet<TopicPartition>,
+        misread: &BTreeSet<TopicPartition>,
         owner: &Owner,
     ) -> Result<Vec<SavedTopic>> {
         let (mut all, mut earlier) = (self.saved(topics), BTreeMap::new());
@@ -164,7 +165,12 @@ impl<'a> Copier<'a> {
             for (at, log) in topic.partitions().zip(logs).filter(|(at, _)| away.contains(at)) {
                 let folder = folder(topic, at.partition);
                 let own = Some(std::mem::take(log)).filter(|_| locked(&self.seen).contains(&folder));
-                let best = earlier.remove(&folder).into_iter().chain(own).max_by_key(|log| (!log.objects.is_empty(), log.end));
+                let best = earlier
+                    .remove(&folder)
+                    .filter(|_| !misread.contains(&at))
+                    .into_iter()
+                    .chain(own)
+                    .max_by_key(|log| (!log.objects.is_empty(), log.end));
                 *log = SavedLog { is_cut_off: true, ..best.unwrap_or_default() };
             }
         }

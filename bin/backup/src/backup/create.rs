@@ -97,7 +97,7 @@ impl Create {
             is_without_users: self.without_users,
             lacks: Vec::new(),
             is_full: false,
-            topics: copier.finished(&topics, &cluster.away, &owner).await?,
+            topics: copier.finished(&topics, &cluster.away, &misread, &owner).await?,
             groups,
             settings: cluster.settings().await?,
             users: self.users(cluster).await?,
