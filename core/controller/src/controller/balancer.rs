@@ -1,11 +1,13 @@
 //! Plans replica moves that empty a broker, or that even out the disk usage and the leaders of all brokers. The cluster's
 //! balancer and `ottla cluster` both use it.
 //!
-//! The planner is greedy: in each step, it chooses the replica move that improves the balance most. A move never reduces the
-//! number of racks that hold a partition, except to empty a broker.
+//! The planner is greedy: in each step, it chooses the replica move that improves the balance most. A move never crowds a
+//! partition into fewer racks, or more into one rack, except to empty a broker.
 
+use super::outage::spread;
 use crate::ids::BrokerId;
-use crate::sorted::{SortedMap, SortedSet};
+use crate::sorted::SortedMap;
+use core::cmp::Reverse;
 pub use ottla_base::moves::{Load, Move};
 
 /// Two disks are even if they differ by at most this part of the fuller one.
@@ -36,15 +38,24 @@ impl Planner {
     /// A partition for which no other broker is left.
     pub fn drain(mut self, broker: BrokerId) -> Result<Vec<Move>, Load> {
         let mut places: Vec<usize> = (0..self.loads.len()).filter(|at| self.loads[*at].replicas.contains(&broker)).collect();
-        places.sort_by_key(|at| core::cmp::Reverse(self.loads[*at].bytes));
+        places.sort_by_key(|at| Reverse(self.loads[*at].bytes));
         for at in places {
             let load = &self.loads[at];
             let free = self.weights.iter().filter(|(to, _)| !load.replicas.contains(to));
-            let best = free.min_by_key(|(to, weight)| (core::cmp::Reverse(self.racks_after(load, broker, **to)), **weight));
+            let best = free.min_by_key(|(to, weight)| (Reverse(self.racks_after(load, broker, **to)), **weight));
             let to = *best.ok_or_else(|| load.clone())?.0;
             self.shift(at, broker, to, format!("Broker {to} takes over from broker {broker}."));
         }
         Ok(self.moves.into_values().collect())
+    }
+
+    /// Spreads each partition over the racks. That may fill a small rack, so only an operator asks for it.
+    #[must_use]
+    pub fn over_racks(mut self) -> Planner {
+        for at in 0..self.loads.len() {
+            while self.even_racks(at).is_some() {}
+        }
+        self
     }
 
     /// Evens out disks, then preferred leaders, with at most so many moves.
@@ -53,6 +64,18 @@ impl Planner {
         while self.moves.len() < moves_max && self.even_disks().is_some() {}
         while self.moves.len() < moves_max && self.even_leaders().is_some() {}
         self.moves.into_values().filter(|planned| planned.from.replicas != planned.target).collect()
+    }
+
+    /// Moves one replica of a partition out of a crowded rack. Only if all its racks are known.
+    fn even_racks(&mut self, at: usize) -> Option<()> {
+        let load = &self.loads[at];
+        let racks: Option<Vec<&String>> = load.replicas.iter().map(|broker| self.racks.get(broker)?.as_ref()).collect();
+        let (count, fullest) = Some(spread(racks?)).filter(|(_, fullest)| *fullest > 1)?;
+        let free = self.weights.iter().filter(|(to, _)| !load.replicas.contains(to) && self.racks[to].is_some());
+        let choices = free.flat_map(|(to, weight)| load.replicas.iter().map(move |from| (*from, *to, *weight)));
+        let (from, to, _) = choices.max_by_key(|(from, to, weight)| (self.racks_after(load, *from, *to), Reverse(*weight)))?;
+        let helps = self.racks_after(load, from, to) > (count, Reverse(fullest));
+        helps.then(|| self.shift(at, from, to, format!("{fullest} replicas of the partition are in one rack.")))
     }
 
     /// Moves one replica. The sum of the squares of all weights falls, so this ends.
@@ -105,10 +128,11 @@ impl Planner {
         format!("{} MB in {} replicas", here().map(|load| load.bytes).sum::<u64>() / 1_000_000, here().count())
     }
 
-    /// In how many racks a partition is after a move.
-    fn racks_after(&self, load: &Load, from: BrokerId, to: BrokerId) -> usize {
+    /// In how many racks a partition is after a move, and its replicas in the fullest one. Greater is better.
+    fn racks_after(&self, load: &Load, from: BrokerId, to: BrokerId) -> (usize, Reverse<usize>) {
         let brokers = load.replicas.iter().map(|broker| if *broker == from { to } else { *broker });
-        brokers.filter_map(|broker| self.racks.get(&broker)?.as_ref()).collect::<SortedSet<_>>().len()
+        let (count, fullest) = spread(brokers.filter_map(|broker| self.racks.get(&broker)?.as_ref()));
+        (count, Reverse(fullest))
     }
 
     fn shift(&mut self, at: usize, from: BrokerId, to: BrokerId, reason: String) {
@@ -162,6 +186,15 @@ mod tests {
         assert_eq!(targets(&planner(&["a", "b", "a"], &[&[0, 1], &[1, 0]]).balance(100)), [[2, 1]]);
         let drained = planner(&["a", "b", "a", "b"], &[&[0, 1], &[3]]).drain(BrokerId(1));
         assert_eq!(targets(&drained.expect("there is room")), [[0, 3]], "although broker 2 is emptier");
+    }
+
+    #[test]
+    fn no_rack_gets_or_keeps_a_majority() {
+        let racks = ["a", "a", "b", "b", "c", "a", "c"];
+        let drained = planner(&racks, &[&[0, 1, 2, 3, 4], &[6]]).drain(BrokerId(3));
+        assert_eq!(targets(&drained.expect("there is room")), [[0, 1, 2, 6, 4]], "although broker 5 is emptier");
+        assert_eq!(targets(&planner(&racks[..5], &[&[0, 1, 2]]).over_racks().balance(100)), [[0, 4, 2]]);
+        assert_eq!(planner(&racks[..4], &[&[0, 1, 2]]).over_racks().balance(100), []);
     }
 
     #[test]

@@ -31,6 +31,7 @@ mod lead;
 mod members_tests;
 mod mentions;
 mod message;
+pub mod outage;
 mod output;
 mod placement;
 mod plan_access;

@@ -33,7 +33,7 @@ pub struct Moving {
 impl Moving {
     pub(super) fn balance(&self) -> Result<(), Failed> {
         let client = &mut self.reach.client();
-        let moves = self.planner(client)?.balance(usize::MAX);
+        let moves = self.planner(client)?.over_racks().balance(usize::MAX);
         self.show(&moves)?;
         if !self.dry_run && !moves.is_empty() {
             self.carry_out(client, &moves)?;
