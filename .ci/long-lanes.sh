@@ -137,6 +137,12 @@ lane_move_seeds() {
   SIM_BASE=$SEED SIM_MOVE_SEEDS=${SIM_MOVE_SEEDS:-2000} cargo test --locked --test moves under_madsim -- --nocapture
 }
 
+# The loss of a rack does no more harm than `ottla cluster what-if` foretells, on the event heap and under madsim.
+lane_rack_seeds() {
+  draw_seed
+  SIM_BASE=$SEED SIM_RACK_SEEDS=${SIM_RACK_SEEDS:-10000} cargo test --locked --test simulations racks::
+}
+
 # Each input of a query counts once, on the event heap and under madsim.
 lane_sql_seeds() {
   draw_seed

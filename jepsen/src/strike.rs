@@ -100,6 +100,7 @@ impl Strike {
             | FaultKind::Misread { .. } => return Err("real brokers get damage only from rot-live"),
             FaultKind::SmallDisk { .. } => return Err("these brokers get small disks in a test of their own, before the rounds"),
             FaultKind::Aim { .. } => return Err("only the simulator can stop a broker between two of its outputs"),
+            FaultKind::IsolateRack { .. } | FaultKind::LoseRack { .. } => return Err("these brokers have no racks"),
             FaultKind::FailFolder { .. } | FaultKind::LoseFolder { .. } => return Err("these brokers have one data folder"),
             FaultKind::CutOneWay { .. }
             | FaultKind::CutLink { .. }

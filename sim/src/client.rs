@@ -48,6 +48,8 @@ pub(crate) struct Shared {
     pub(crate) lives: Lives,
     /// Whether the faults are over. The inspector then writes once to each partition and reads everything.
     pub(crate) is_final: bool,
+    /// When a plain client's write with acks=all was last acknowledged.
+    pub(crate) acked_at: SortedMap<Key, u64>,
     /// The time when the faults end.
     pub(crate) heal_at: u64,
     /// Number of producers that still send requests. The inspector waits for them before its final reads.
@@ -87,6 +89,7 @@ impl Shared {
             lives: Lives::default(),
             topics: plan.topics.clone(),
             is_final: false,
+            acked_at: SortedMap::new(),
             heal_at: plan.heal_at,
             active: plan.cast.producers(),
             counters: Counters::default(),

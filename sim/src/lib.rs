@@ -66,7 +66,7 @@ mod world;
 pub use look::{Stop, page, until, why};
 pub use madsim_host::{run_madsim, run_plan_on_madsim};
 pub use network::NetSettings;
-pub use plan::{check_plan, draw_around, draw_plan};
+pub use plan::{RACK_SEEDS, check_plan, draw_around, draw_plan};
 pub use report::{Counters, Failure, FailureKind, Report};
 pub use run::{Options, RECOVERY_US, run_heap, run_plan, run_plan_until, run_with_history, run_with_timeline};
 pub use shape::Shape;

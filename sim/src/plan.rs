@@ -16,6 +16,7 @@ mod tiered;
 mod topics;
 
 pub use draw::{draw_around, draw_plan};
+pub use drills::RACK_SEEDS;
 pub(crate) use ottla_plan::{Fault, FaultKind};
 pub(crate) use tiered::is_tiered;
 

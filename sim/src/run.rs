@@ -20,6 +20,7 @@ mod faults;
 mod leaders;
 mod operator;
 mod quiet;
+mod racks;
 pub(crate) mod recorded;
 mod small_disks;
 mod starvation;
@@ -108,6 +109,7 @@ struct Run {
     quiet: Option<Quiet>,
     tallies: Option<Tallies>,
     operator: Operator,
+    racks: racks::Racks,
 }
 
 /// Maximum number of requests to keep for replays.
@@ -122,6 +124,7 @@ const HEARING_TOKEN: u64 = FAULT_TOKENS - 5;
 const QUIET_TOKEN: u64 = FAULT_TOKENS - 4;
 const TALLY_TOKEN: u64 = FAULT_TOKENS - 6;
 const OPERATOR_TOKEN: u64 = FAULT_TOKENS - 7;
+const RACK_TOKEN: u64 = FAULT_TOKENS - 8;
 
 /// Runs the plan of a seed on the event heap.
 ///
@@ -217,6 +220,7 @@ impl Run {
             range: 1..=plan.get(ottla_plan::Setting::ShardsMax),
             has_trouble: plan.get(ottla_plan::Setting::ShardsPause) > 0,
         };
+        let racks = racks::Racks::of(plan);
         let plan = Prepared::new(plan, mutant)?;
         let seed = plan.seed;
         let vacant = |_| Host { actor: None, waiting: Waiting::Done, connections: SortedMap::new(), broken: SortedMap::new() };
@@ -241,6 +245,7 @@ impl Run {
             shared,
             cluster,
             hosts,
+            racks,
             faults: plan.faults,
             heal_at: plan.heal_at,
             tokens: FAULT_TOKENS,
@@ -262,6 +267,7 @@ impl Run {
     }
 
     fn go(&mut self) {
+        self.separate_racks();
         for node in 0..self.cluster.shape.brokers {
             self.cluster.start(node);
         }
@@ -335,6 +341,7 @@ impl Run {
                 }
                 Happening::Wake { token: HEAL_TOKEN } => self.heal(),
                 Happening::Wake { token: OPERATOR_TOKEN } => self.operate(),
+                Happening::Wake { token: RACK_TOKEN } => self.check_forecast(),
                 Happening::Wake { token: TALLY_TOKEN } => self.look_at_tallies(),
                 Happening::Wake { token: QUIET_TOKEN } => self.look_at_quiet(),
                 Happening::Wake { token: EQUAL_TOKEN } => {

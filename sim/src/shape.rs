@@ -76,6 +76,9 @@ impl Shape {
                 starts_without_writes: plan.is(Setting::RaftStartsWithoutWrites),
             },
             settings: plan.configs.clone().into_iter().collect(),
+            racks: (0..plan.brokers())
+                .filter_map(|node| Some(node.checked_rem(plan.count(Setting::Racks))?.to_string()))
+                .collect(),
             net: NetSettings {
                 delay_us_min: plan.get(Setting::NetDelayMin),
                 delay_us_max: plan.get(Setting::NetDelayMax),

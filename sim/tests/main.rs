@@ -12,6 +12,7 @@ mod madsim_seeds;
 mod migration;
 mod operations;
 mod plans;
+mod racks;
 mod registries;
 mod shrink;
 mod timeline;

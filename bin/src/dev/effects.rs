@@ -89,6 +89,7 @@ pub fn of(fault: &FaultKind, peer_ports: &[u16]) -> Result<Vec<Hit>, &'static st
         | FaultKind::Misdirect { .. }
         | FaultKind::Decay { .. }
         | FaultKind::Misread { .. } => return Err("ottla dev does not damage files"),
+        FaultKind::IsolateRack { .. } | FaultKind::LoseRack { .. } => return Err("the brokers of ottla dev have no racks"),
         FaultKind::SmallDisk { .. } => return Err("the brokers of ottla dev share one volume"),
         FaultKind::Aim { .. } => return Err("only the simulator can stop a broker between two of its outputs"),
         FaultKind::FailFolder { .. } | FaultKind::LoseFolder { .. } => {

@@ -275,6 +275,15 @@ statements! {
             node: usize as Broker "broker",
             down_us: u64 as Time "for",
         }
+        IsolateRack "isolate-rack" "the rack of broker {broker} can't reach other racks and clients for {for}" {
+            node: usize as Broker "broker",
+            us: u64 as Time "for",
+        }
+        /// The disks stay unless `ottla cluster what-if` would call that safe.
+        LoseRack "lose-rack" "the rack of broker {broker} loses power and all disks (back after {for})" {
+            node: usize as Broker "broker",
+            us: u64 as Time "for",
+        }
         /// The folder has the logs whose bit is set.
         FailFolder "fail-folder" "a further data folder of broker {broker} (logs {logs}) fails for {for}" {
             node: usize as Broker "broker",
@@ -293,7 +302,7 @@ impl FaultKind {
     /// Whether a broker loses replicas with all their records.
     #[must_use]
     pub fn is_loss(&self) -> bool {
-        matches!(self, FaultKind::Wipe { .. } | FaultKind::LoseFolder { .. })
+        matches!(self, FaultKind::Wipe { .. } | FaultKind::LoseFolder { .. } | FaultKind::LoseRack { .. })
     }
 
     /// Whether a disk damages durable records.

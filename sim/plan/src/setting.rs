@@ -221,6 +221,14 @@ settings! {
         "Each start of a simulated broker draws up to so many shards.";
     ShardsPause "shards.pause" Flag 0, 0, 1, FAULT,
         "Now and then, one shard pauses, or its messages are late.";
+    Racks "racks" Number 0, 0, 9, CALM,
+        "The brokers go to so many racks in turn.";
+    RacksDelay "racks.delay" Time 0, 0, SECOND, FAULT,
+        "Until the healing, each message between two racks takes at least so long.";
+    RacksRate "racks.bytes_per_s" Limit u64::MAX, 1_000, u64::MAX, FAULT,
+        "Until the healing, each link between two racks carries so much.";
+    ChecksWhatIf "check.what_if" Flag 0, 0, 1, CALM,
+        "While a rack is away, each topic that what-if calls safe must take writes of plain clients with acks=all.";
 }
 
 impl Setting {

@@ -145,6 +145,7 @@ impl Client {
                 self.note_write(batch.key, answer.base_offset + i64::try_from(batch.values.len()).expect("small"));
                 if acks == -1 {
                     shared.counters.acked += 1;
+                    shared.acked_at.insert(batch.key, shared.now);
                     for (n, value) in batch.values.iter().enumerate() {
                         shared.history.acked(*value, answer.base_offset + i64::try_from(n).expect("small"))?;
                     }

@@ -217,11 +217,16 @@ impl Cluster {
         if !others.clone().all(|other| self.watch.is_whole(other)) || others.clone().count() == 0 {
             return false;
         }
+        self.destroy(node, down_us);
+        true
+    }
+
+    /// The same for a caller that knows that other disks have all records.
+    pub(crate) fn destroy(&mut self, node: usize, down_us: Option<u64>) {
         self.crash(node, CrashKind::PowerCut, down_us);
         self.nodes[node].disk.wipe();
         self.watch.wiped(node);
         self.counters.wipes += 1;
-        true
     }
 
     pub(super) fn end(&mut self, node: usize, kind: CrashKind, down_us: Option<u64>) {

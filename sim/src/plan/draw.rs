@@ -70,6 +70,9 @@ pub fn draw_plan(seed: u64) -> Plan {
 }
 
 fn drill_or_ordinary(seed: u64) -> Plan {
+    if let Some(drill) = super::drills::of_racks(seed) {
+        return around(&drill, seed, Theme { is_duel: false, is_stale: false, is_brief: true });
+    }
     if let Some(mut drill) = super::drills::of(seed) {
         // Some clients can only be judged in a plan without faults, and so can decay of the newest entries.
         if drill.faults.iter().any(|fault| !matches!(fault.kind, FaultKind::Decay { .. })) {

@@ -10,6 +10,7 @@ mod damage;
 mod logs;
 mod members;
 mod processors;
+mod racks;
 mod shares;
 mod streams;
 mod tiered;
@@ -60,11 +61,13 @@ const PLACES: usize = 69;
 /// Clients begin at this time, in milliseconds. The cluster has its leaders by then.
 const READY_MS: u64 = 1_000;
 
-/// A drill that is being written. It has three brokers, and all its times are in milliseconds.
+/// A drill that is being written. All its times are in milliseconds.
 struct Drill {
     dice: Draw,
     text: String,
     settings: Vec<(Setting, u64)>,
+    /// Three in most drills.
+    brokers: u64,
     heal_ms: u64,
     operations: u64,
 }
@@ -87,13 +90,21 @@ pub(super) fn of_tiered_storage(seed: u64) -> Plan {
     written(seed, draw(seed, Stream::Store, &[13]), tiered::deposed_leaders)
 }
 
+/// The last one of each so many seeds takes a rack away.
+pub const RACK_SEEDS: u64 = 59;
+
+/// The drill of such a seed.
+pub(super) fn of_racks(seed: u64) -> Option<Plan> {
+    (seed % RACK_SEEDS == RACK_SEEDS - 1).then(|| written(seed, draw(seed, Stream::Swarm, &[308]), racks::lost_rack))
+}
+
 fn written(seed: u64, mut dice: Draw, write: fn(&mut Drill)) -> Plan {
-    let text = format!("ottla-plan 1\nseed {seed}\nset brokers 3\nset first_broker_id 0\n");
+    let text = format!("ottla-plan 1\nseed {seed}\nset first_broker_id 0\n");
     let settings = vec![(Setting::Founders, u64::MAX), (Setting::Outdated, 0)];
-    let mut drill = Drill { heal_ms: dice.between(4_000, 6_000), dice, text, settings, operations: 0 };
+    let mut drill = Drill { heal_ms: dice.between(4_000, 6_000), dice, text, settings, brokers: 3, operations: 0 };
     write(&mut drill);
-    let heal_ms = drill.heal_ms;
-    drill.line(format_args!("heal {heal_ms}ms"));
+    let Drill { heal_ms, brokers, .. } = drill;
+    drill.line(format_args!("set brokers {brokers}\nheal {heal_ms}ms"));
     let mut plan = Plan::parse(&drill.text).expect("a drill writes a valid plan");
     plan.settings.extend(drill.settings);
     plan

@@ -66,6 +66,8 @@ impl Run {
                     self.spare(node);
                 }
             }
+            FaultKind::IsolateRack { node, us } => self.lose_rack(node, us, false),
+            FaultKind::LoseRack { node, us } => self.lose_rack(node, us, true),
             FaultKind::HangDisk { node, us } => self.cluster.hang_disk(node, us),
             FaultKind::FillDisk { node, us, is_nearly: false } => self.cluster.fill_disk(node, us),
             FaultKind::FillDisk { node, us, is_nearly: true } => self.cluster.fill_disk_nearly(node, us),
@@ -119,7 +121,7 @@ impl Run {
     }
 
     /// Says that a loss did not happen. It could have destroyed the last copy of a record.
-    fn spare(&mut self, node: usize) {
+    pub(super) fn spare(&mut self, node: usize) {
         self.shared.counters.spared += 1;
         let what = format!("broker {node} loses nothing, because a broker has not yet recovered what it lacks");
         self.cluster.trace.fault(self.cluster.now, Some(node), what);
