@@ -450,7 +450,7 @@ fn broker_config(node: &NodeConfiguration, cluster_id: &str, seed: u64) -> Broke
             .collect(),
         rack: node.rack.clone(),
         seed,
-        raft: ottla_core::broker::RaftSettings::default(),
+        raft: node.raft,
         settings: node.for_core(),
         profile: node.profile.clone(),
         upkeep: node.upkeep,

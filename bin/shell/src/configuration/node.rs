@@ -16,7 +16,7 @@ use super::own::{BALANCER, BALANCER_RATE, CLUSTER_ID, DISK_RESERVE, METRICS_LIST
 use super::protocol_map::{PROTOCOL_MAP, ProtocolMap};
 use super::sasl::login_faults;
 use super::{Finding, ListenerSettings, Protocol, id_text};
-use ottla_core::broker::{Balancer, Upkeep};
+use ottla_core::broker::{Balancer, RaftSettings, Upkeep};
 use ottla_core::config::broker_setting;
 use ottla_core::controller::Profile;
 use ottla_core::ids::BrokerId;
@@ -126,12 +126,20 @@ pub struct NodeConfiguration {
     pub disk_threads: Option<bool>,
     /// `ottla.shards`, if it is set.
     pub shards: Option<usize>,
+    /// With `ottla.election.timeout.ms`.
+    pub raft: RaftSettings,
     /// `ottla.journal.bytes`.
     pub journal_bytes: usize,
     /// The settings that begin with `ottla.scrub.`.
     pub scrub: ScrubRules,
     /// All other settings, for the core.
     pub settings: Vec<(String, String)>,
+}
+
+/// Heartbeats keep their pace, so the brokers of a cluster may have different timeouts.
+fn with_timeout(text: &str) -> Option<RaftSettings> {
+    let (ms, raft): (u64, _) = (text.parse().ok().filter(|ms| (900..=4_000).contains(ms))?, RaftSettings::default());
+    Some(RaftSettings { election_ticks: ms.div_ceil(raft.tick_ms).try_into().ok()?, ..raft })
 }
 
 impl NodeConfiguration {
@@ -172,6 +180,8 @@ impl NodeConfiguration {
         let count = |text: &str| text.parse().ok().filter(|count| (1..=SHARDS_MAX).contains(count)).map(Some);
         let shards = reader.choice(super::own::SHARDS, None, &format!("a number from 1 to {SHARDS_MAX}"), count);
         let disk_threads = reader.choice(DISK_THREADS, None, "true or false", |text| text.parse().ok().map(Some));
+        let raft =
+            reader.choice(super::own::ELECTION_TIMEOUT, RaftSettings::default(), "a number from 900 to 4000", with_timeout);
         let journal_bytes = reader.journal_bytes();
         let scrub = reader.scrub();
         let secret = read_secret(counting).map_err(|(name, sentence)| reader.note(name, sentence));
@@ -224,6 +234,7 @@ impl NodeConfiguration {
             disk_reserve: disk_reserve.unwrap_or_default(),
             disk_threads: disk_threads.flatten(),
             shards: shards.flatten(),
+            raft: raft.unwrap_or_default(),
             journal_bytes: journal_bytes.unwrap_or_default(),
             scrub: scrub.unwrap_or_default(),
             settings: others.map(|entry| (entry.name.clone(), entry.value.clone())).collect(),

@@ -47,6 +47,9 @@ pub const DISK_THREADS: &str = "ottla.disk.threads.enable";
 /// The number of threads among which a broker divides its partitions.
 pub const SHARDS: &str = "ottla.shards";
 
+/// How long a follower waits for its leader.
+pub const ELECTION_TIMEOUT: &str = "ottla.election.timeout.ms";
+
 /// The pace of the scrubber.
 pub const SCRUB_RATE: &str = "ottla.scrub.bytes.per.second";
 /// The scrubber's rest between two passes.
@@ -87,7 +90,7 @@ pub const REMOTE_STORAGE: &str = "ottla.remote.storage";
 pub const AUDIT_FILE: &str = "ottla.audit.log.file";
 
 /// All settings of Ottla.
-pub const OWN_SETTINGS: [OwnSetting; 43] = [
+pub const OWN_SETTINGS: [OwnSetting; 44] = [
     setting(
         CLUSTER_ID,
         None,
@@ -120,6 +123,11 @@ pub const OWN_SETTINGS: [OwnSetting; 43] = [
         DISK_RESERVE,
         Some("67108864"),
         "Free bytes on the volume of log.dirs. With less, the broker refuses new records, so that metadata and elections have space.",
+    ),
+    setting(
+        ELECTION_TIMEOUT,
+        Some("900"),
+        "How long a follower waits for a silent leader before it may begin an election, from 900 to 4000. Raise it for distant racks.",
     ),
     setting(
         SHARDS,
