@@ -53,6 +53,7 @@ mod logs;
 mod manual;
 mod metrics;
 mod network_threads;
+mod racks;
 mod reference;
 mod registry;
 mod replicas;

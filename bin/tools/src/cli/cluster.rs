@@ -1,13 +1,15 @@
 //! `ottla cluster`: shows the state of the cluster, moves replicas, adds and removes controllers, and unregisters brokers.
 
+pub(super) mod layout;
 mod moves;
 mod wait;
+mod what_if;
 
 use super::output::{Cell, Report, Section};
 use super::{Failed, Print, Reach, damage};
 use crate::client::Client;
 use ottla_core::protocol::ErrorCode;
-use ottla_core::protocol::messages::describe_quorum::response::Partitions as Quorum;
+use ottla_core::protocol::messages::describe_quorum::response::{CurrentVoters, Partitions as Quorum};
 use std::collections::BTreeSet;
 use std::process::ExitCode;
 
@@ -38,6 +40,12 @@ pub enum ClusterCommand {
     /// checks only the topics that your user may describe.
     #[command(after_help = "Examples:\n  ottla cluster wait --brokers 3")]
     Wait(wait::Wait),
+    /// Say which topics, groups and controllers could stop or lose records without a rack or some brokers, and what to change.
+    ///
+    /// The command changes nothing. It exits with code 1 unless the loss is safe. It needs DESCRIBE on the cluster, and checks only
+    /// the topics that your user may describe.
+    #[command(after_help = "Examples:\n  ottla cluster what-if --lose rack=a\n  ottla cluster what-if --lose broker=1,2")]
+    WhatIf(what_if::WhatIf),
     /// Move all replicas off a broker, and report when it is safe to stop the broker.
     ///
     /// If the broker to drain is running, the command sets its cordoned.log.dirs, so that the controller assigns it no new
@@ -51,7 +59,7 @@ pub enum ClusterCommand {
         #[command(flatten)]
         moving: moves::Moving,
     },
-    /// Reassign replicas to balance disk usage and preferred leaders across brokers, for example after you add a broker.
+    /// Reassign replicas to balance racks, disk usage and preferred leaders, for example after you add a broker.
     #[command(after_help = "Examples:\n  ottla cluster balance --dry-run\n  ottla cluster balance")]
     Balance(moves::Moving),
     /// Add a running node to the controller quorum. The node's process.roles setting must include `controller`.
@@ -91,6 +99,7 @@ impl ClusterCommand {
                 return Ok(if is_available { ExitCode::SUCCESS } else { ExitCode::FAILURE });
             }
             ClusterCommand::Wait(wait) => wait.run()?,
+            ClusterCommand::WhatIf(what_if) => return what_if.run(),
             ClusterCommand::Drain { broker, moving } => moving.drain(broker)?,
             ClusterCommand::Balance(moving) => moving.balance()?,
             ClusterCommand::AddController(Node { id, reach }) => {
@@ -199,13 +208,22 @@ fn status(client: &mut Client) -> Result<(Report, bool), Failed> {
     Ok((report, quorum.is_some() && leaderless == 0 && has_space && !damage::needs_operator(&damage)))
 }
 
-fn controllers(quorum: &Quorum) -> Section {
+/// The controllers for which this time is recent.
+fn recent_voters(quorum: &Quorum, time: fn(&CurrentVoters) -> i64) -> Vec<i32> {
     /// A controller that runs answers several heartbeats in this time.
     const SILENT_MS: i64 = 3000;
-    let mut section = Section::new("controllers", &["controller", "active", "online"]);
     let now = quorum.current_voters.iter().map(|voter| voter.last_fetch_timestamp).max().unwrap_or(0);
+    let online = quorum.current_voters.iter().filter(|voter| now.saturating_sub(time(voter)) < SILENT_MS);
+    online.map(|voter| voter.replica_id).collect()
+}
+
+fn controllers(quorum: &Quorum) -> Section {
+    let (mut section, online) = (
+        Section::new("controllers", &["controller", "active", "online"]),
+        recent_voters(quorum, |voter| voter.last_fetch_timestamp),
+    );
     for voter in &quorum.current_voters {
-        let is_online = now.saturating_sub(voter.last_fetch_timestamp) < SILENT_MS;
+        let is_online = online.contains(&voter.replica_id);
         section.row(vec![voter.replica_id.into(), Cell::Flag(voter.replica_id == quorum.leader_id), Cell::Flag(is_online)]);
     }
     section

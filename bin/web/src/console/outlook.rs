@@ -12,6 +12,7 @@ use super::survey::{MIN_ISR, Rules, Survey, Topic};
 use crate::client::internal;
 use crate::http::{Call, Caller, Refusal};
 use ottla_core::broker::{OPEN_DANGER, OPEN_REMEDY};
+use ottla_core::controller::outage::{is_one_rack_enough, spread};
 use ottla_core::protocol::Text;
 use ottla_core::security::Operation;
 use serde_json::{Value, json};
@@ -25,6 +26,8 @@ const FRESH: Duration = Duration::from_secs(3);
 const CALLERS_MAX: usize = 16;
 /// Names in one advice.
 const NAMES_MAX: usize = 10;
+const ONE_RACK: &str =
+    "most replicas in one rack, so an acknowledged record may be only there. `ottla cluster what-if` says what to change.";
 const POLICY: &str = "cleanup.policy";
 const RETENTIONS: [&str; 2] = ["retention.ms", "retention.bytes"];
 
@@ -83,7 +86,7 @@ impl Outlook {
             );
         }
         let groups = Standings::list(client, &mut round, survey);
-        let advice = open_controllers(nodes).into_iter().chain(advice(survey, &rules, &groups)).collect();
+        let advice = open_controllers(nodes).into_iter().chain(advice(survey, &rules, &groups, nodes)).collect();
         let groups = groups.silent.is_empty().then_some(groups.all.len());
         Ok(Outlook { taken: Instant::now(), rules, voters, disks, groups, advice })
     }
@@ -101,7 +104,7 @@ fn open_controllers(nodes: &Nodes) -> Option<Value> {
     Some(json!({ "kind": "open_controller", "about": "broker", "count": ids.len(), "names": first, "sentence": sentence }))
 }
 
-fn advice(survey: &Survey, rules: &Rules, groups: &Standings) -> Vec<Value> {
+fn advice(survey: &Survey, rules: &Rules, groups: &Standings, nodes: &Nodes) -> Vec<Value> {
     let topics = |is_meant: &dyn Fn(&Topic) -> bool| -> Vec<&Text> {
         survey.topics.iter().filter(|topic| is_meant(topic)).map(|topic| &topic.name).collect()
     };
@@ -111,7 +114,14 @@ fn advice(survey: &Survey, rules: &Rules, groups: &Standings) -> Vec<Value> {
     let endless = topics(&|topic| is_of_users(topic) && rules.get(&topic.name).is_some_and(grows_for_ever));
     let idle = groups.all.iter().filter(|group| group.state == "Empty").map(|group| &group.name);
     let idle = idle.filter(|name| internal::group(name).is_none()).collect();
+    let racks: BTreeMap<i32, &Text> = nodes.all.iter().filter_map(|node| Some((node.id, node.rack.as_ref()?))).collect();
+    let has_racks = spread(racks.values()).0 > 1;
+    let one_rack = topics(&|topic| {
+        let min = rules.get(&topic.name).and_then(|rules| rules.get(MIN_ISR)?.parse().ok()).filter(|_| has_racks);
+        min.is_some_and(|min| topic.partitions.iter().any(|it| is_one_rack_enough(&it.replicas, min, |id| racks.get(&id))))
+    });
     let all = [
+        ("one_rack", "topic", one_rack, ONE_RACK),
         ("replication_factor_1", "topic", single, "only one replica. If its broker fails, clients can't use it."),
         ("no_retention", "topic", endless, "no retention limit. Set retention.ms or retention.bytes before the disk is full."),
         ("idle_groups", "group", idle, "no members. Delete the groups that you no longer need."),

@@ -158,6 +158,13 @@ pub(super) fn glance(client: &mut Client, metadata: &MetadataResponse) -> (Repor
     (answers.iter().filter_map(|(broker, answer)| Some((*broker, read(*broker, answer).ok()?))).collect(), full)
 }
 
+/// The reports of those brokers that give one at once, and have no full data folder.
+pub(super) fn of_brokers_with_space(client: &mut Client, metadata: &MetadataResponse) -> Reports {
+    let mut answers = quick_answers(client, metadata);
+    answers.retain(|_, answer| answer.results.iter().all(|result| full_folders(&result.configs).next().is_none()));
+    answers.iter().filter_map(|(broker, answer)| Some((*broker, read(*broker, answer).ok()?))).collect()
+}
+
 fn quick_answers(client: &mut Client, metadata: &MetadataResponse) -> BTreeMap<i32, DescribeConfigsResponse> {
     // It is the bootstrap server, whose advertised address may be for another network.
     if let [only] = &metadata.brokers[..] {

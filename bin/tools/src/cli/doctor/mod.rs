@@ -6,6 +6,7 @@
 mod advertised;
 mod knock;
 mod open_controllers;
+mod racks;
 mod trouble;
 
 use super::output::{Cell, Report, Section};
@@ -35,7 +36,8 @@ pub enum DoctorCommand {
     /// command checks each broker's advertised address: the host name must resolve, the port must be open, and the expected
     /// broker must answer. With the client's properties (--command-config), it also checks the certificates and the login.
     /// It names partitions whose records are lost or offline because of damage. The exit code is 1 if a check fails.
-    /// It also warns if brokers check their clients, but a controller admits any broker. That does not change the exit code.
+    /// It also warns if brokers check their clients, but a controller admits any broker, and if one of several racks can
+    /// acknowledge a write alone. Neither changes the exit code.
     #[command(after_help = EXAMPLES)]
     Connect {
         #[command(flatten)]
@@ -104,6 +106,8 @@ struct Findings {
     troubles: Vec<Trouble>,
     /// The controllers that admit any broker. Clients work nevertheless.
     open: BTreeSet<i32>,
+    /// A warning of topics that need only one rack for a write.
+    one_rack: Option<Trouble>,
 }
 
 impl Findings {
@@ -114,6 +118,7 @@ impl Findings {
             brokers: Vec::new(),
             troubles: Vec::new(),
             open: BTreeSet::new(),
+            one_rack: None,
         };
         let first = match knock(address, security, patience) {
             Answer { trouble: Some(trouble), .. } => {
@@ -146,6 +151,7 @@ impl Findings {
             places.dedup_by(|one, other| one.partition == other.partition);
             findings.troubles.extend(places.iter().map(|place| Trouble::damage(*id, place)));
         }
+        findings.one_rack = racks::look(address, security, patience);
         findings.cluster = Some(cluster);
         findings
     }
@@ -193,6 +199,7 @@ impl Findings {
             broker.troubles.iter().for_each(|trouble| add(broker.id.into(), &broker.at, trouble));
         }
         self.open.iter().for_each(|id| add(Cell::None, &self.address, &Trouble::open_controller(*id)));
+        self.one_rack.iter().for_each(|trouble| add(Cell::None, &self.address, trouble));
         if !section.is_empty() {
             report.add(section);
         }

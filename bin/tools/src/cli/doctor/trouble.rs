@@ -155,6 +155,14 @@ impl Trouble {
         Trouble::new(format!("Controller {id} demands no secret or login. {OPEN_DANGER}"), OPEN_REMEDY)
     }
 
+    /// So many topics need only one rack for a write.
+    pub fn one_rack(count: usize, example: &str) -> Trouble {
+        Trouble::new(
+            format!("In {count} topic(s), such as {example}, a record that acks=all has acknowledged may be in one rack only."),
+            "Run `ottla cluster what-if --lose rack=NAME` for each rack. It says what to change.",
+        )
+    }
+
     /// An address such as 0.0.0.0.
     pub fn everywhere(address: &Address) -> Trouble {
         Trouble::new(
