@@ -193,6 +193,13 @@ lane_shards() {
   "$VENV/bin/python" jepsen/shards.py "$RELEASED"
 }
 
+# Three sites with 40 ms between them: ten minutes under load, and then the loss of one.
+lane_sites() {
+  need_confluent
+  need_binary
+  with_reason "$VENV/bin/python" jepsen/sites.py
+}
+
 # The guard of the released Rust interface fails for each kind of change that would break a program.
 lane_released() { with_reason python3 tests/lanes/released_breaks.py; }
 
