@@ -95,6 +95,7 @@ impl Broker {
             }
         }
         let racks = open().map(|broker| (broker.registration.id, broker.registration.rack.clone())).collect();
-        Some(Planner::new(racks, loads).balance(MOVES_AT_ONCE))
+        let all = cluster.brokers().map(|broker| (broker.registration.id, broker.registration.rack.clone()));
+        Some(Planner::new(racks, loads).with_racks(all).balance(MOVES_AT_ONCE))
     }
 }

@@ -16,8 +16,8 @@ const TOLERANCE: u64 = 10;
 /// A cluster with the moves that are planned so far.
 #[derive(Debug)]
 pub struct Planner {
-    /// The brokers that take replicas, with their racks.
     racks: SortedMap<BrokerId, Option<String>>,
+    /// Only of the brokers that take replicas.
     weights: SortedMap<BrokerId, u64>,
     loads: Vec<Load>,
     moves: SortedMap<usize, Move>,
@@ -30,6 +30,13 @@ impl Planner {
         let weight = |broker| loads.iter().filter(|load| load.replicas.contains(broker)).map(Load::weight).sum();
         let weights = racks.keys().map(|broker| (*broker, weight(broker))).collect();
         Planner { racks, weights, loads, moves: SortedMap::new() }
+    }
+
+    /// Adds the racks of brokers that get no replicas, because they are down or cordoned. Their replicas still count in those racks.
+    #[must_use]
+    pub fn with_racks(mut self, racks: impl IntoIterator<Item = (BrokerId, Option<String>)>) -> Planner {
+        self.racks.extend(racks);
+        self
     }
 
     /// Moves all replicas off a broker, the largest first, each to the emptiest broker.
@@ -102,7 +109,7 @@ impl Planner {
 
     /// Gives one partition another preferred leader.
     fn even_leaders(&mut self) -> Option<()> {
-        let mut led: SortedMap<BrokerId, usize> = self.racks.keys().map(|broker| (*broker, 0)).collect();
+        let mut led: SortedMap<BrokerId, usize> = self.weights.keys().map(|broker| (*broker, 0)).collect();
         for first in self.loads.iter().filter_map(|load| load.replicas.first()) {
             led.entry(*first).and_modify(|count| *count += 1);
         }
@@ -195,6 +202,13 @@ mod tests {
         assert_eq!(targets(&drained.expect("there is room")), [[0, 1, 2, 6, 4]], "although broker 5 is emptier");
         assert_eq!(targets(&planner(&racks[..5], &[&[0, 1, 2]]).over_racks().balance(100)), [[0, 4, 2]]);
         assert_eq!(planner(&racks[..4], &[&[0, 1, 2]]).over_racks().balance(100), []);
+    }
+
+    #[test]
+    fn a_broker_that_is_down_still_counts_in_its_rack() {
+        let down = [(BrokerId(3), Some("a".to_owned()))];
+        let moves = planner(&["a", "b", "c"], &[&[1, 2, 3], &[2, 1, 3]]).with_racks(down).over_racks().balance(100);
+        assert_eq!(moves, []);
     }
 
     #[test]

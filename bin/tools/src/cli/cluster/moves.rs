@@ -147,7 +147,8 @@ fn look(client: &mut Client) -> Result<Planner, Failure> {
             bytes,
         });
     }
-    Ok(Planner::new(racks, loads))
+    let all = super::layout::Layout::of_brokers(client)?.racks.into_iter();
+    Ok(Planner::new(racks, loads).with_racks(all.map(|(id, rack)| (BrokerId(id), rack.map(|rack| rack.to_string())))))
 }
 
 /// Fails if a partition can't move because it has no leader. Waits for elections.
