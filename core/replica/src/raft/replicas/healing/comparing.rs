@@ -121,6 +121,11 @@ impl Comparing {
         self.all_tasks().next().is_some() || self.ties.values().any(|tie| tie.due <= now)
     }
 
+    /// Has all ties looked at before further logs, because the operator may have repaired them.
+    pub(super) fn hurry_ties(&mut self) {
+        self.ties.values_mut().filter(|tie| tie.looks >= 2).for_each(|tie| tie.due = Instant(0));
+    }
+
     /// The logs with a tie that the operator has heard of.
     pub(super) fn tied_logs(&self) -> impl Iterator<Item = LogId> {
         self.ties.iter().filter(|(_, tie)| tie.looks >= 2).map(|(log_id, _)| *log_id)

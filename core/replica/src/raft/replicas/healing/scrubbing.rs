@@ -89,6 +89,7 @@ impl Replicas {
     /// Begins a pass that reads as fast as it can, in place of a running one. Returns its number.
     pub fn scrub_now(&mut self) -> u64 {
         self.healing.has_work = true;
+        self.healing.comparing.hurry_ties();
         self.begin_pass(None)
     }
 
