@@ -196,7 +196,12 @@ impl Recalls {
     /// A voter whose answer about this group is missing.
     pub(super) fn waits_for(&self, log_id: LogId) -> Option<BrokerId> {
         let inquiry = self.inquiries.get(&log_id)?;
-        inquiry.others.iter().copied().find(|other| !inquiry.has_told(*other))
+        inquiry
+            .others
+            .iter()
+            .copied()
+            .filter(|other| !inquiry.has_told(*other))
+            .min_by_key(|other| inquiry.answers.contains_key(other))
     }
 
     /// A peer has connected: asks it what it has not answered.
