@@ -194,6 +194,9 @@ fn a_backup_or_a_move_after_the_repair_inherits_no_foreign_batch() {
     cluster.wait_for_record();
     cluster.restart();
     cluster.print(&format!("backup create --to {place}"));
+    let restored = cluster.brokers[0].tool(&["backup", "restore", "--from", &place, "--topic", "orders", "--as", "warned"]);
+    has(&String::from_utf8_lossy(&restored.stderr), "a backup from before its repair may have it");
+    cluster.print("topic delete warned");
     cluster.print("config delete --all-brokers backup.read.again.orders-0");
     let refused = target.tool(&Vec::from_iter(crate::adopt::FINISH.split(' ')));
     assert!(!refused.status.success() && String::from_utf8_lossy(&refused.stderr).contains("differ"), "{refused:?}");

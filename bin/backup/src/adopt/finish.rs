@@ -91,7 +91,7 @@ impl Finish {
         threads.map(&partitions, with_copies, async |clusters, at| end_import(clusters, at, extents[at].end).await).await?;
         self.require_no_change(clusters, &survey, &extents, &groups).await?;
         // Ottla keeps the values that it has, so they come only when nothing else can stop this run.
-        copy_the_rest(clusters, &survey).await?;
+        copy_the_rest(clusters, &survey, &groups).await?;
         self.require_no_change(clusters, &survey, &extents, &groups).await?;
         if require_no_doubt(&mut clusters.source, &survey).await? != findings {
             return Err("the source's findings of damage have changed meanwhile; run the command again".into());
@@ -252,11 +252,11 @@ impl Finish {
 }
 
 /// The source's findings of foreign batches. Fails if it may still serve one. Kafka has none.
-async fn require_no_doubt(source: &mut Cluster, survey: &Survey) -> Result<Findings> {
+pub(super) async fn require_no_doubt(source: &mut Cluster, survey: &Survey) -> Result<Findings> {
     if source.level().await?.is_none() {
         return Ok(Findings::default());
     }
-    let unknown = |error| format!("the source does not tell whether it has damaged records: {error}");
+    let unknown = |error| format!("the source's damage is unknown (that takes DESCRIBE and DESCRIBE_CONFIGS on it): {error}");
     let known = source.doubts_of_leaders(survey.originals()).await.map_err(unknown)?;
     let findings = source.findings(survey.originals()).await.map_err(unknown)?;
     match findings.doubts.union(&known).next() {
@@ -289,12 +289,18 @@ async fn require_no_transaction(source: &mut Cluster, extents: &Extents) -> Resu
 }
 
 /// Copies quotas and the settings of groups.
-async fn copy_the_rest(clusters: &mut Clusters, survey: &Survey) -> Result<()> {
+async fn copy_the_rest(clusters: &mut Clusters, survey: &Survey, groups: &Groups) -> Result<()> {
     for (user, why) in or_nothing("users", super::dry_run::of_users(clusters).await)? {
         warn(format!("Ottla lacks {user}: {why}"));
     }
     let Clusters { source, target } = clusters;
-    let mut settings = or_nothing("settings of groups", source.settings().await)?;
+    let mut settings = match source.settings().await {
+        // Without its isolation level, such a group would get aborted records.
+        Err(error) if groups.values().any(|group| group.is_share) => {
+            return Err(format!("share groups need their settings, which takes DESCRIBE_CONFIGS at the source: {error}").into());
+        }
+        read => or_nothing("settings of groups", read)?,
+    };
     settings.retain(|settings| settings.kind != Resource::BROKER);
     let quotas = or_nothing("quotas", source.quotas().await)?;
     let add = async |target: &mut Cluster| {

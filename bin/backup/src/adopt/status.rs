@@ -90,6 +90,9 @@ pub(super) async fn verify(options: &Options) -> Result<()> {
     survey.require_copies()?;
     clusters.require_none_left(&survey).await?;
     clusters.warn_of_acls(&survey).await;
+    if let Err(error) = super::finish::require_no_doubt(&mut clusters.source, &survey).await {
+        warn(format!("`ottla adopt finish` would fail: {error}"));
+    }
     host::print(&format!("{records} records in {} partitions are equal. The lag was {behind}.\n", names.len()))
 }
 

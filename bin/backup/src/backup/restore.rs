@@ -75,6 +75,11 @@ impl Restore {
         let topics: Vec<Topic> = manifest.topics.iter().map(|saved| self.copy_of(&saved.topic)).collect::<Result<_>>()?;
         cluster.require_level(&topics, async || Ok(manifest.settings.clone()), !manifest.acls.is_empty()).await?;
         topics.iter().for_each(|topic| warn_of_retention(topic, manifest.time_ms));
+        for at in cluster.findings(manifest.topics.iter().map(|saved| &saved.topic)).await?.misread {
+            warn(format!(
+                "this cluster has found a batch of another partition in {at}; a backup from before its repair may have it"
+            ));
+        }
         let mut pairs = self.prepare(cluster, &id, &manifest, &topics).await?;
         say!("Restoring {} from backup {id}.", size(manifest.bytes()));
         let (gaps, closed) = self
