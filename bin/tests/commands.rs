@@ -87,6 +87,7 @@ const ELSEWHERE: &[&str] = &[
     "bench null",
     "txn abort",
     "cluster drain",
+    "cluster what-if",
     "schema list",
     "schema show",
     "schema register",

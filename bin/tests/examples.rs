@@ -42,7 +42,9 @@ const SERVERS: [&str; 5] = ["ottla dev", "ottla sql serve", "ottla serve", "ottl
 /// runs these commands with a program of its own. `jepsen/elastic.py` runs those that need a fourth broker, and `log_dirs.rs` the one
 /// that needs a lost disk. `sql/bad_records.rs` runs the one that needs dead letters. `adopt.rs` runs those that need a
 /// second cluster, `backup.rs` those that need a backup, and `tiered.rs` those that need a remote store.
-const APART: [&str; 10] = [
+/// `racks.rs` runs those that need racks.
+const APART: [&str; 11] = [
+    "ottla cluster what-if",
     "ottla tiered",
     "ottla adopt",
     "ottla backup",

@@ -18,6 +18,7 @@ fn what_if_names_the_harm_and_its_remedy_helps() {
     first.feed(&["produce", "orders"], "before\n");
     http.post("/api/groups/billing/reset", &json!({ "to": "earliest", "topic": "orders", "confirm": "billing" })).ok();
     first.print(&["cluster", "wait"]);
+    until(&http, "/api/cluster", |_| what_if(&first, "rack=rack-3").1["topics"][1]["could_stop"] == 0);
     let (is_safe, report) = what_if(&first, "rack=rack-3");
     let row = fields(&report["topics"][1], "topic could_stop could_lose_records what_to_change");
     assert_eq!((is_safe, row), (false, json!(["orders", 0, 2, "Set min.insync.replicas=2."])), "{report}");
@@ -42,7 +43,8 @@ fn the_console_and_the_doctor_warn_if_one_rack_can_acknowledge() {
         .ok();
     assert!(!first.print(&["doctor", "connect"]).contains("one rack"));
     second.restart_after(|command| _ = command.env("KAFKA_BROKER_RACK", "rack-1"));
-    until(&http, "/api/cluster", |cluster| fields(&cluster["advice"][0], "kind names") == json!(["one_rack", ["orders"]]));
+    let cluster = until(&http, "/api/cluster", |cluster| cluster["advice"][0]["kind"] == "one_rack");
+    assert_eq!(cluster["advice"][0]["names"], json!(["orders"]));
     assert!(first.print(&["doctor", "connect"]).contains("1 topic(s), such as orders"));
     first.print(&["cluster", "wait"]);
     let advice = what_if(&first, "rack=rack-3").1["topics"][1]["what_to_change"].to_string();

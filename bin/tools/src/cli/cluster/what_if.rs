@@ -74,7 +74,8 @@ struct Outage {
 impl WhatIf {
     pub fn run(self) -> Result<ExitCode, Failed> {
         let client = &mut self.reach.client();
-        let quorum = client.controllers()?;
+        let quorum =
+            client.controllers().map_err(|why| Failed(format!("the command has to ask the active controller: {why}")))?;
         let mut layout = Layout::of_brokers(client)?.with_topics(client)?;
         client.add_reassignments(&mut layout.topics)?;
         layout.topics.iter().find_map(|topic| topic.failure.clone()).map_or(Ok(()), Err)?;
@@ -202,7 +203,7 @@ impl Outage {
             Some(_) if fullest > replicas.len().div_ceil(self.layout.rack_count().max(1)) => {
                 "Spread its replicas (`ottla cluster balance`).".into()
             }
-            Some(_) => "No setting makes it safe. It needs more replicas elsewhere, in at least three racks.".into(),
+            Some(_) => "No setting helps. Most replicas must be on other brokers, as with 3 or 5 replicas in three racks.".into(),
         }
     }
 }
