@@ -171,7 +171,8 @@ fn a_backup_or_a_move_after_the_repair_inherits_no_foreign_batch() {
     cluster.start_with(0, &[&swap]);
     lead_from_disk(&mut cluster);
     let place = cluster.brokers[0].folder.join("place").display().to_string();
-    cluster.print(&format!("backup create --to {place}"));
+    let first = cluster.brokers[0].print(&["backup", "create", "--to", &place]);
+    let restore_first = format!("backup restore --from {place} --backup {} --topic orders --as doubted", first.trim());
     let target = Broker::start_set("swap-adopter", "");
     drop(crate::adopt::follow(&cluster.brokers[0], &target, 1));
 
@@ -192,11 +193,10 @@ fn a_backup_or_a_move_after_the_repair_inherits_no_foreign_batch() {
     set_others(&cluster, None);
     cluster.scrub();
     cluster.wait_for_record();
+    has(&cluster.fail(&restore_first), "after this backup");
     cluster.restart();
     cluster.print(&format!("backup create --to {place}"));
-    let restored = cluster.brokers[0].tool(&["backup", "restore", "--from", &place, "--topic", "orders", "--as", "warned"]);
-    has(&String::from_utf8_lossy(&restored.stderr), "a backup from before its repair may have it");
-    cluster.print("topic delete warned");
+    has(&target.sentence(&Vec::from_iter(restore_first.split(' ')), 1), "after this backup");
     cluster.print("config delete --all-brokers backup.read.again.orders-0");
     let refused = target.tool(&Vec::from_iter(crate::adopt::FINISH.split(' ')));
     assert!(!refused.status.success() && String::from_utf8_lossy(&refused.stderr).contains("differ"), "{refused:?}");

@@ -297,7 +297,7 @@ async fn copy_the_rest(clusters: &mut Clusters, survey: &Survey, groups: &Groups
     let mut settings = match source.settings().await {
         // Without its isolation level, such a group would get aborted records.
         Err(error) if groups.values().any(|group| group.is_share) => {
-            return Err(format!("share groups need their settings, which takes DESCRIBE_CONFIGS at the source: {error}").into());
+            return Err(format!("share groups need their settings; allow DESCRIBE_CONFIGS on all groups: {error}").into());
         }
         read => or_nothing("settings of groups", read)?,
     };

@@ -111,6 +111,7 @@ impl Create {
         let later = cluster.findings(&topics).await?;
         doubts.extend(later.doubts);
         manifest.lacks.extend(doubts);
+        manifest.keep_findings(&misread);
         if let Some(at) = later.misread.difference(&misread).next() {
             return Err(
                 format!("a broker has found a batch of another partition in {at} meanwhile; run the command again").into()

@@ -10,6 +10,7 @@ mod job;
 mod keep;
 mod lock;
 mod manifest;
+mod misread;
 mod owner;
 pub(crate) mod queries;
 pub(crate) mod repository;

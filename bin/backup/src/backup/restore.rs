@@ -62,7 +62,8 @@ impl Restore {
         cluster.require_super_user().await?;
         let is_chosen = self.backup.is_some() || Mutant::AnyClusterOwnsThePlace.is_on();
         let id = if is_chosen { id } else { self.default_backup(&repository, cluster, &ids, id).await? };
-        let mut manifest = self.select(repository.read(&id).await?)?;
+        let later = Vec::from_iter(ids.iter().filter(|other| **other > id));
+        let mut manifest = self.select(repository.read(&id).await?.with_later_findings(&repository, &later, cluster).await?)?;
         // A whole backup of a cluster without topics can still have its users and ACLs.
         let has_access = !manifest.users.is_empty() || !manifest.acls.is_empty() || !manifest.quotas.is_empty();
         if manifest.topics.is_empty() && (manifest.is_partial || !self.selection.exclude_topic.is_empty() || !has_access) {
@@ -75,11 +76,6 @@ impl Restore {
         let topics: Vec<Topic> = manifest.topics.iter().map(|saved| self.copy_of(&saved.topic)).collect::<Result<_>>()?;
         cluster.require_level(&topics, async || Ok(manifest.settings.clone()), !manifest.acls.is_empty()).await?;
         topics.iter().for_each(|topic| warn_of_retention(topic, manifest.time_ms));
-        for at in cluster.findings(manifest.topics.iter().map(|saved| &saved.topic)).await?.misread {
-            warn(format!(
-                "this cluster has found a batch of another partition in {at}; a backup from before its repair may have it"
-            ));
-        }
         let mut pairs = self.prepare(cluster, &id, &manifest, &topics).await?;
         say!("Restoring {} from backup {id}.", size(manifest.bytes()));
         let (gaps, closed) = self
