@@ -195,7 +195,11 @@ fn a_backup_or_a_move_after_the_repair_inherits_no_foreign_batch() {
     cluster.wait_for_record();
     has(&cluster.fail(&restore_first), "after this backup");
     cluster.restart();
-    cluster.print(&format!("backup create --to {place}"));
+    let second = cluster.brokers[0].print(&["backup", "create", "--to", &place]);
+    for (verb, id, why) in [("verify", &first, "after this backup"), ("delete", &second, "delete that one first")] {
+        let done = crate::broker::ottla().args(["backup", verb, "--from", &place, "--backup", id.trim()]).output().unwrap();
+        assert!(!done.status.success() && String::from_utf8_lossy(&done.stderr).contains(why), "{done:?}");
+    }
     has(&target.sentence(&Vec::from_iter(restore_first.split(' ')), 1), "after this backup");
     cluster.print("config delete --all-brokers backup.read.again.orders-0");
     let refused = target.tool(&Vec::from_iter(crate::adopt::FINISH.split(' ')));

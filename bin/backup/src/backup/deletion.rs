@@ -59,6 +59,7 @@ fn file_name(name: &str) -> &str {
 impl Repository {
     /// Deletes backups, and the objects that no other one needs. Needs the lock.
     pub(super) async fn delete(&self, ids: &[String]) -> Result<()> {
+        self.require_no_last_finding(ids).await?;
         let unused = self.unused_objects(ids).await?;
         // With the objects first, a killed command would leave a backup that looks whole.
         for id in ids {
