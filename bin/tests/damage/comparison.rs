@@ -193,14 +193,18 @@ fn a_backup_or_a_move_after_the_repair_inherits_no_foreign_batch() {
     set_others(&cluster, None);
     cluster.scrub();
     cluster.wait_for_record();
-    has(&cluster.fail(&restore_first), "after this backup");
+    has(&cluster.fail(&restore_first), "config delete --all-brokers backup.read.again.orders-0");
     cluster.restart();
     let second = cluster.brokers[0].print(&["backup", "create", "--to", &place]);
-    for (verb, id, why) in [("verify", &first, "after this backup"), ("delete", &second, "delete that one first")] {
-        let done = crate::broker::ottla().args(["backup", verb, "--from", &place, "--backup", id.trim()]).output().unwrap();
-        assert!(!done.status.success() && String::from_utf8_lossy(&done.stderr).contains(why), "{done:?}");
-    }
-    has(&target.sentence(&Vec::from_iter(restore_first.split(' ')), 1), "after this backup");
+    let backup = |words: &[&str]| crate::broker::ottla().arg("backup").args(words).args(["--from", &place]).output().unwrap();
+    // The doubt needs no later backup.
+    assert!(backup(&["delete", "--backup", second.trim()]).status.success());
+    let (verified, listed) = (backup(&["verify", "--backup", first.trim()]), backup(&["list"]));
+    assert!(!verified.status.success() && String::from_utf8_lossy(&verified.stderr).contains("was warned"), "{verified:?}");
+    has(&String::from_utf8_lossy(&listed.stderr), &format!("backup {} has gaps", first.trim()));
+    has(&target.sentence(&Vec::from_iter(restore_first.split(' ')), 1), "was warned");
+    cluster.print(&format!("backup create --to {place} --keep 1"));
+    assert!(fs::read_dir(format!("{place}/backups/doubts/{}", first.trim())).into_iter().flatten().next().is_none());
     cluster.print("config delete --all-brokers backup.read.again.orders-0");
     let refused = target.tool(&Vec::from_iter(crate::adopt::FINISH.split(' ')));
     assert!(!refused.status.success() && String::from_utf8_lossy(&refused.stderr).contains("differ"), "{refused:?}");

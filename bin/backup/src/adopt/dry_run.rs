@@ -79,7 +79,7 @@ fn of_topics(survey: &Survey) -> Findings {
 pub(super) async fn of_users(Clusters { source, target }: &mut Clusters) -> Result<Findings> {
     let present = target.client.users_async().await?;
     let missing = source.client.users_async().await?.into_keys().filter(|user| !present.contains_key(user));
-    Ok(missing.map(|user| (format!("user {user}"), "Kafka shows no passwords; run `ottla user create`".into())).collect())
+    Ok(missing.map(|user| (format!("user {user}"), "passwords are not copied; run `ottla user create`".into())).collect())
 }
 
 async fn of_acls(Clusters { source, target }: &mut Clusters) -> Result<Findings> {

@@ -80,6 +80,9 @@ impl Create {
         }
         let owner = cluster.identified_owner().await?;
         let copier = if self.full { Copier::full(repository).await } else { Copier::incremental(repository).await }?;
+        // Other backups of the place may have topics that this one leaves out.
+        let all = Vec::from_iter(cluster.topics(&Selection::default()).await?.into_values());
+        repository.doubt_all(&cluster.findings(&all).await?.misread, &all).await?;
         let chosen = self.topics(cluster).await?;
         let Findings { misread, mut doubts, .. } = cluster.findings(&chosen).await?;
         copier.distrust(&misread, &chosen);
@@ -111,7 +114,7 @@ impl Create {
         let later = cluster.findings(&topics).await?;
         doubts.extend(later.doubts);
         manifest.lacks.extend(doubts);
-        manifest.keep_findings(&misread);
+        repository.doubt_all(&(&misread | &later.misread), &topics).await?;
         if let Some(at) = later.misread.difference(&misread).next() {
             return Err(
                 format!("a broker has found a batch of another partition in {at} meanwhile; run the command again").into()

@@ -59,7 +59,6 @@ fn file_name(name: &str) -> &str {
 impl Repository {
     /// Deletes backups, and the objects that no other one needs. Needs the lock.
     pub(super) async fn delete(&self, ids: &[String]) -> Result<()> {
-        self.require_no_last_finding(ids).await?;
         let unused = self.unused_objects(ids).await?;
         // With the objects first, a killed command would leave a backup that looks whole.
         for id in ids {
@@ -69,6 +68,7 @@ impl Repository {
         if !matches!(self.store.place(), Place::Folder(_)) {
             self.bury(ids).await?;
         }
+        self.forget_doubts(ids).await?;
         let mut rest = unused.as_slice();
         while let Some(first) = rest.first() {
             let named = |end: &str| format!("{BACKUPS}/deletions/{}-{end}", host::unix_ms());

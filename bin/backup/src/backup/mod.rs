@@ -151,7 +151,7 @@ impl Verify {
         if self.backup.is_none() {
             repository.doubt(&ids).await?.into_iter().for_each(warn);
         }
-        let (manifest, progress) = (repository.read_with_doubts(&id, &ids).await?, Progress::new("verified"));
+        let (manifest, progress) = (repository.read(&id).await?, Progress::new("verified"));
         let objects: Vec<_> = manifest.objects().collect();
         progress.expect(manifest.bytes());
         let verdicts = self

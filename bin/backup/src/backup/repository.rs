@@ -5,6 +5,7 @@
 //! backups/draft                                             the manifest of a backup that runs or was interrupted
 //! backups/locks/                                            see `lock`
 //! backups/deletions/                                        see `deletion`
+//! backups/doubts/                                           see `misread`
 //! backups/topics/<name>/<topic id>/<partition>/<object>     segment objects (see `ottla_store`), which backups share
 //! ```
 //!
@@ -141,7 +142,7 @@ impl Repository {
 
     pub(super) async fn read(&self, id: &str) -> Result<Manifest> {
         let name = &manifest_name(id);
-        Manifest::decode(name, self.store.get(name, MANIFEST_BYTES_MAX).await?)
+        self.with_doubts(id, Manifest::decode(name, self.store.get(name, MANIFEST_BYTES_MAX).await?)?).await
     }
 
     /// `None`, with a warning, if the manifest is gone, damaged or of a later release. Fails if the store does.
@@ -151,7 +152,10 @@ impl Repository {
             Err(error @ StoreError::Failed(_)) => return Err(error.into()),
             bytes => bytes.map_err(Into::into).and_then(|bytes| Manifest::decode(name, bytes)),
         };
-        Ok(manifest.inspect_err(|error| warn(format!("{error}, so the command leaves that backup aside"))).ok())
+        match manifest.inspect_err(|error| warn(format!("{error}, so the command leaves that backup aside"))) {
+            Ok(manifest) => self.with_doubts(id, manifest).await.map(Some),
+            Err(_) => Ok(None),
+        }
     }
 
     /// The draft, unless there is none or it is damaged.

@@ -63,7 +63,7 @@ impl Restore {
         let is_chosen = self.backup.is_some() || Mutant::AnyClusterOwnsThePlace.is_on();
         let id = if is_chosen { id } else { self.default_backup(&repository, cluster, &ids, id).await? };
 
-        let mut manifest = self.select(repository.read_with_doubts(&id, &ids).await?.with_doubts_of(cluster).await?)?;
+        let mut manifest = self.select(repository.read(&id).await?.with_doubts_of(cluster).await?)?;
         // A whole backup of a cluster without topics can still have its users and ACLs.
         let has_access = !manifest.users.is_empty() || !manifest.acls.is_empty() || !manifest.quotas.is_empty();
         if manifest.topics.is_empty() && (manifest.is_partial || !self.selection.exclude_topic.is_empty() || !has_access) {
