@@ -16,7 +16,8 @@ use core::ops::Range;
 
 /// A read has whole rows, until it has so many bytes.
 pub(super) const READ_BYTES: u64 = 1024 * 1024;
-/// The scrubber waits so many milliseconds for a row that is being written. A full disk may never end that write.
+/// The scrubber waits so many milliseconds for a row that is being written. Then the other files go first: a full disk may
+/// never end that write.
 const WRITE_WAIT_MS: u64 = 2_000;
 
 /// The part of a file that is still to be read.
@@ -117,11 +118,12 @@ impl Replicas {
                 spans.push(span);
             }
             let is_unwritten = spans.is_empty() && !check.positions.is_empty() && matches!(file, FileName::Segment { .. });
-            if is_unwritten
-                && check.is_scrub
-                && now.monotonic < *check.waits_until.get_or_insert(now.monotonic.plus_ms(WRITE_WAIT_MS))
-            {
-                self.healing.scrubber.go_on_with(check);
+            if is_unwritten && check.is_scrub {
+                if now.monotonic < *check.waits_until.get_or_insert(now.monotonic.plus_ms(WRITE_WAIT_MS)) {
+                    self.healing.scrubber.go_on_with(check);
+                } else {
+                    self.healing.scrubber.put_off(Check { waits_until: None, ..check });
+                }
                 return false;
             }
             spans.first().map(|first| (first.position, check.positions.start - first.position))

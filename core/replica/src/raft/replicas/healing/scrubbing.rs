@@ -36,6 +36,8 @@ struct Pass {
     checks: VecDeque<Check>,
     /// That log, until its comparison begins.
     current: Option<LogId>,
+    /// The files whose last row is not written yet. The pass does not end without them.
+    put_off: VecDeque<Check>,
     /// When the next read may begin. `None` if the operator waits for the pass.
     read_at: Option<Instant>,
 }
@@ -58,6 +60,12 @@ impl Scrubber {
     /// Whether the rate allows a read.
     pub(super) fn may_read(&self, now: Instant) -> bool {
         self.pass.as_ref().and_then(|pass| pass.read_at).is_none_or(|at| at <= now)
+    }
+
+    pub(super) fn put_off(&mut self, check: Check) {
+        if let Some(pass) = &mut self.pass {
+            pass.put_off.push_back(check);
+        }
     }
 
     pub(super) fn go_on_with(&mut self, check: Check) {
@@ -101,7 +109,8 @@ impl Replicas {
         logs.rotate_left(usize::try_from(first).expect("at most the length"));
         let bytes_total = self.groups().map(|group| group.log().bytes()).sum();
         self.healing.totals.scrubbing = Some(ScrubPass { number, bytes_total, ..ScrubPass::default() });
-        self.healing.scrubber.pass = Some(Pass { logs, checks: VecDeque::new(), current: None, read_at });
+        self.healing.scrubber.pass =
+            Some(Pass { logs, checks: VecDeque::new(), current: None, put_off: VecDeque::new(), read_at });
         self.healing.scrubber.is_alarmed = false;
         self.healing.tell(HealingNews::ScrubBegun(bytes_total));
         self.meta.renew();
@@ -136,6 +145,13 @@ impl Replicas {
                 self.groups.get(&log_id).filter(|it| it.is_leader() || !self.config.mutant.is(Mutant::FollowersNotScrubbed));
             pass.current = group.map(|_| log_id);
             pass.checks.extend(group.into_iter().flat_map(|group| group.files()).map(|file| Check::scrub(log_id, file)));
+        }
+        if pass.checks.is_empty()
+            && let Some(check) = pass.put_off.pop_front()
+        {
+            // The comparison has left the row out too.
+            pass.current = Some(check.log_id);
+            pass.checks.push_back(check);
         }
         if let Some(log_id) = pass.checks.front().map(|check| check.log_id) {
             return if self.delays_checks(log_id) { None } else { self.healing.scrubber.pass.as_mut()?.checks.pop_front() };
