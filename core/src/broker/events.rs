@@ -112,6 +112,7 @@ impl Broker {
                 let state = self.local.controller.snapshot();
                 self.local.replicas.set_segment_bytes(log_id, controller_segment_bytes(&self.config.raft, state.len()));
                 self.local.replicas.state_known(state);
+                self.local.replicas.cover_only(|log_id| self.local.controller.state().has_deleted(log_id));
                 self.spread_meta_log();
             }
             LogEvent::ProducersWanted => {
@@ -206,8 +207,7 @@ impl Broker {
         }
         // The previous state may have been older than the replicas, so `changes` may not name every deleted one.
         let state = self.local.controller.state();
-        let is_gone =
-            |log_id: &LogId| *log_id != LogId::CONTROLLER && *log_id < state.next_log() && state.partition_of(*log_id).is_none();
+        let is_gone = |log_id: &LogId| state.has_deleted(*log_id);
         self.local.replicas.remove_unrecorded(is_gone, out);
         let replicas = &self.local.replicas;
         let known = replicas.groups().map(RaftGroup::id).chain(replicas.offline()).chain(replicas.left());

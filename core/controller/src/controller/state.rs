@@ -223,6 +223,11 @@ impl ClusterState {
     pub fn partition_of(&self, log_id: LogId) -> Option<(TopicId, i32)> {
         self.logs.get(&log_id).copied()
     }
+    /// Whether a log's partition has existed, and is gone.
+    #[must_use]
+    pub fn has_deleted(&self, log_id: LogId) -> bool {
+        log_id != LogId::CONTROLLER && log_id < self.next_log && self.partition_of(log_id).is_none()
+    }
     /// A broker, live or fenced.
     #[must_use]
     pub fn broker(&self, id: BrokerId) -> Option<&BrokerState> {

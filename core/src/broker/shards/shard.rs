@@ -75,7 +75,10 @@ impl Broker {
             Order::Command(index, payload) => self.apply_command(now, index, &payload, out),
             Order::Snapshot(index, state) => self.apply_snapshot(now, index, &state, out),
             Order::Durable(round) => self.local.replicas.meta_round_durable(round, out),
-            Order::Removals(step) => self.local.replicas.follow_removals(step),
+            Order::Removals(step) => {
+                self.local.replicas.follow_removals(step);
+                self.local.replicas.cover_only(|log_id| self.local.controller.state().has_deleted(log_id));
+            }
             Order::Leader(log_id, sighting) => self.sighted_elsewhere(now, log_id, sighting),
             Order::Surroundings(surroundings) => {
                 (self.farewells, self.ties.surroundings) = (surroundings.farewells.clone(), *surroundings)

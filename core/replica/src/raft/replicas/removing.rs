@@ -123,6 +123,13 @@ impl Replicas {
         }
     }
 
+    /// Narrows the groups that a new snapshot covers to those that its state has deleted. After a start, that state may be older
+    /// than a removal.
+    #[doc(hidden)]
+    pub fn cover_only(&mut self, is_deleted: impl Fn(LogId) -> bool) {
+        self.covered.iter_mut().for_each(|(_, groups)| groups.retain(|log_id| is_deleted(*log_id)));
+    }
+
     pub(super) fn forget_covered(&mut self) {
         if let Some((_, groups)) = self.covered.take() {
             // While the folder exists, the record has to stay: without it the next startup would not delete the folder.
