@@ -19,6 +19,7 @@ use ottla_core::sorted::{SortedMap, SortedSet};
 
 /// Kafka's codes for commits that the coordinator surely did not perform.
 const REFUSED: [i16; 7] = [3, 22, 25, 27, 82, 100, 113];
+const UNKNOWN_TOPIC: [i16; 2] = [3, 100];
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Outcome {
@@ -161,7 +162,10 @@ impl Commits {
         };
         let key = Key { life, partition: *partition };
         let commit = self.check(group, key, value.offset, number)?;
-        if let Outcome::Refused(code) = commit.outcome {
+        // A coordinator that is deposed while the commit waits names a topic that was deleted meanwhile. Its offsets are void anyway.
+        if let Outcome::Refused(code) = commit.outcome
+            && !(UNKNOWN_TOPIC.contains(&code) && lives.may_be_gone(id))
+        {
             return breach(
                 "I13",
                 format!("A refused commit changes nothing, but {commit:?}, refused with error {code}, is in the log."),
