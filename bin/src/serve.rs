@@ -273,6 +273,12 @@ async fn run(node: NodeConfiguration, shell: Shell) -> Result<(), Failure> {
         journal.finish();
     })?;
     broker.0.set_scrub_rules(node.scrub);
+    if node.balances_if_new {
+        broker.0.balance_if_cluster_is_new();
+    }
+    if node.rebuilds_site {
+        broker.0.rebuild_lost_site();
+    }
     broker.0.set_plain_users(crate::configuration::plain_passwords(&node).into_iter().map(|(name, _)| name));
     let handles = handles_max();
     // With few cores, waking another thread costs more than it saves.

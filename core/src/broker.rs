@@ -47,7 +47,9 @@ mod joining;
 #[cfg(test)]
 mod kafka_segments_tests;
 mod leader_news;
+mod loads;
 pub(crate) mod local;
+mod lost_majority;
 mod markers;
 mod members;
 mod metrics;

@@ -66,6 +66,16 @@ impl Client {
 
     /// Starts reassignments.
     pub fn reassign(&mut self, moves: &[Move]) -> Result<(), Failure> {
+        self.send_moves(moves, None)
+    }
+
+    /// The same for moves that no person has chosen, so that the balancer may move these partitions again.
+    #[doc(hidden)]
+    pub fn reassign_as_planned(&mut self, moves: &[Move]) -> Result<(), Failure> {
+        self.send_moves(moves, Some(&Topics { name: ottla_base::moves::PLANNED_MOVES.into(), partitions: Vec::new() }))
+    }
+
+    fn send_moves(&mut self, moves: &[Move], mark: Option<&Topics>) -> Result<(), Failure> {
         for moves in moves.chunks(MOVES_PER_REQUEST) {
             let topic = |planned: &Move| {
                 let replicas = Some(planned.target.iter().map(|broker| broker.0).collect());
@@ -74,7 +84,7 @@ impl Client {
                     partitions: vec![Partitions { partition_index: planned.from.partition, replicas }],
                 }
             };
-            let topics = moves.iter().map(topic).collect();
+            let topics = moves.iter().map(topic).chain(mark.cloned()).collect();
             let request = AlterPartitionReassignmentsRequest { timeout_ms: self.timeout_ms(), topics, ..Default::default() };
             self.persist(|client| {
                 for topic in client.ask(Target::Any, &request)?.responses {

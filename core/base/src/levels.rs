@@ -9,7 +9,8 @@
 //! - Level 3: logs are compacted in pieces, and the index of a compacted file has a hash for each row.
 //! - Level 4: a data folder may have a journal, with records that its segments lack.
 //! - Level 5: logs have the records of share groups and streams groups, imported batches, and lists of remote segments.
-//! - Level 6: the settings of a group name the user of its dead letters, and replicas compare their batches.
+//! - Level 6: the settings of a group name the user of its dead letters, and replicas compare their batches. Topics can
+//!   demand racks, and the metadata knows which partitions a person has assigned.
 
 /// The highest level that this version knows.
 pub const LEVEL_MAX: u16 = 6;
@@ -32,5 +33,8 @@ pub const COMPARISON_LEVEL: u16 = 6;
 /// The first level whose brokers check each other's remote stores, and give up remote records.
 #[doc(hidden)]
 pub const REMOTE_CHECK_LEVEL: u16 = 6;
+/// The first level with `min.insync.racks`, pinned partitions, and reports of traffic.
+#[doc(hidden)]
+pub const SITES_LEVEL: u16 = 6;
 /// Kafka's tools show the level as a feature with this name.
 pub const LEVEL_FEATURE: &str = "ottla.version";

@@ -5,6 +5,9 @@ use crate::ids::BrokerId;
 /// A replica counts for so many bytes beside its records, so that empty partitions spread, too.
 const REPLICA_BYTES: u64 = 1024 * 1024;
 
+/// A request for reassignments that also names this topic, without partitions, comes from a planner. The balancer may move them again.
+pub const PLANNED_MOVES: &str = "ottla:planned";
+
 /// The replicas and the size of a partition.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Load {

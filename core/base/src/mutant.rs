@@ -440,6 +440,8 @@ catalogue! {
     ShardKeepsLeaders = 306,
     /// Shard 0 answers a Produce request for several shards when the first of them has answered.
     FirstPartAnswers = 307,
+    /// A leader acknowledges a record that is in one rack, although its topic demands two.
+    OneRackAcknowledges = 310,
 }
 
 impl Mutant {

@@ -3,6 +3,10 @@
 
 use crate::ids::{BrokerId, LeaderEpoch, Term};
 
+/// A log that has lost its majority skips so many terms, because the lost voters may have held elections among themselves.
+#[doc(hidden)]
+pub const LOST_MAJORITY_TERMS: u64 = 1 << 16;
+
 /// A group as its leader sees it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Quorum {

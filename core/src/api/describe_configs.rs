@@ -10,8 +10,9 @@
 use super::View;
 use crate::config::share::DEAD_LETTER_USER;
 use crate::config::{
-    BROKER_SETTINGS, BrokerLayers, CLIENT_METRICS_SETTINGS, Effective, GROUP_SETTINGS, Setting, Source, Synonym,
-    THROTTLE_SETTINGS, Values, broker_setting, broker_value, cluster_values, described_settings, resource_value, store_setting,
+    BROKER_SETTINGS, BrokerLayers, CLIENT_METRICS_SETTINGS, Effective, GROUP_SETTINGS, MIN_INSYNC_RACKS, Setting, Source,
+    Synonym, THROTTLE_SETTINGS, Values, broker_setting, broker_value, cluster_values, described_settings, resource_value,
+    store_setting, topic_setting,
 };
 use crate::controller::Refusal;
 use crate::controller::{ConfigResource, check_topic_name};
@@ -103,7 +104,10 @@ fn describe(view: &View<'_>, request: &DescribeConfigsRequest, resource: &Resour
         TOPIC => {
             check_topic_name(name).map_err(|message| (ErrorCode::InvalidTopicException, message))?;
             let topic = view.cluster.topic(name).ok_or((ErrorCode::UnknownTopicOrPartition, String::new()))?;
-            let asked = described_settings(&topic.configs).filter(|setting| is_asked(setting.name));
+            let inherits_racks = layers.cluster.contains_key(MIN_INSYNC_RACKS) && !topic.configs.contains_key(MIN_INSYNC_RACKS);
+            let asked = described_settings(&topic.configs)
+                .chain(topic_setting(MIN_INSYNC_RACKS).filter(|_| inherits_racks))
+                .filter(|setting| is_asked(setting.name));
             let value = |setting| resource_value(setting, &topic.configs, Source::Topic, layers);
             Ok(asked.map(|setting| entry(request, setting, value(setting))).collect())
         }
@@ -201,7 +205,7 @@ fn unlisted_entry(
         let effective = Effective { value: (!setting.is_sensitive()).then(|| value.into()), source, synonyms };
         return Configs { name: name.into(), read_only: true, ..entry(request, setting, effective) };
     }
-    if let Some(setting) = THROTTLE_SETTINGS.iter().find(|setting| setting.name == name) {
+    if let Some(setting) = THROTTLE_SETTINGS.iter().chain(topic_setting(MIN_INSYNC_RACKS)).find(|setting| setting.name == name) {
         let synonyms = vec![Synonym { name: name.into(), value: value.into(), source }];
         return entry(request, setting, Effective { value: Some(value.into()), source, synonyms });
     }

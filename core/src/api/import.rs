@@ -109,7 +109,7 @@ fn judge(view: &View<'_>, log_id: LogId, run: Result<Vec<CheckedBatch>, BatchFau
     let (partition, raft) = view.leader_replica(log_id, -1).map_err(|code| Refusal::new(code, ""))?;
     match run {
         _ if !partition.is_importing() => refuse(ErrorCode::PolicyViolation, "The topic takes no import."),
-        _ if view.in_sync(raft).len() < partition.replicas_min() => refuse(ErrorCode::NotEnoughReplicas, ""),
+        _ if view.is_short(partition, raft) => refuse(ErrorCode::NotEnoughReplicas, ""),
         _ if view.is_full(log_id) => refuse(ErrorCode::KafkaStorageError, "A disk is full."),
         Err(fault) => refuse(ErrorCode::InvalidRecord, &format!("A batch of the import is invalid: {fault:?}.")),
         Ok(run) if run.is_empty() => refuse(ErrorCode::RequestTimedOut, "The request is too large. Send the rest again."),

@@ -4,6 +4,7 @@ use super::View;
 use crate::controller::ClusterState;
 use crate::ids::{BrokerId, LogId};
 use crate::log::majority;
+use crate::partition::Partition;
 use crate::raft::RaftGroup;
 use crate::time::Now;
 
@@ -18,7 +19,16 @@ pub(crate) fn in_sync(cluster: &ClusterState, raft: &RaftGroup, now: Now, lag_ms
     in_sync
 }
 
+/// Whether the ISR of a partition that this broker leads is too small for acks=all, or in too few racks.
+pub(crate) fn is_short(cluster: &ClusterState, partition: &Partition, in_sync: Vec<BrokerId>) -> bool {
+    in_sync.len() < partition.replicas_min() || partition.racks_min() > 1 && cluster.racks_among(in_sync) < partition.racks_min()
+}
+
 impl View<'_> {
+    pub(crate) fn is_short(&self, partition: &Partition, raft: &RaftGroup) -> bool {
+        is_short(self.cluster, partition, self.in_sync(raft))
+    }
+
     /// The ISR of a partition that this broker leads.
     pub(crate) fn in_sync(&self, raft: &RaftGroup) -> Vec<BrokerId> {
         in_sync(self.cluster, raft, self.now, self.replica_lag_ms_max)

@@ -251,7 +251,7 @@ fn judge(
     if partition.is_importing() {
         return Err(super::import::refuse_producer());
     }
-    if acks == Acks::All && view.in_sync(raft).len() < partition.replicas_min() {
+    if acks == Acks::All && view.is_short(partition, raft) {
         return Err(Outcome::failed(ErrorCode::NotEnoughReplicas));
     }
     if view.is_full(log_id) {

@@ -207,7 +207,7 @@ impl Local {
         self.replicas.next_place(log_id).map_err(|_| ErrorCode::NotCoordinator)?;
         let view = self.view(now);
         let (partition, raft) = view.leader_replica(log_id, -1).map_err(|_| ErrorCode::NotCoordinator)?;
-        let is_short = view.in_sync(raft).len() < partition.replicas_min();
+        let is_short = view.is_short(partition, raft);
         // Until it has registered, a broker may not know all topics. The coordinator would delete the offsets of the others.
         let is_behind = !self.controller.is_registered();
         if is_short || is_behind || view.is_full(log_id) { Err(ErrorCode::CoordinatorNotAvailable) } else { Ok(()) }

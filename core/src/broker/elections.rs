@@ -62,7 +62,7 @@ impl Broker {
     }
 
     /// Asks the leaders of these logs to hand over, this broker included. In unclean elections, asks the new leaders.
-    fn ask_for_leaders(&mut self, logs: &[(LogId, BrokerId)], is_unclean: bool) {
+    pub(super) fn ask_for_leaders(&mut self, logs: &[(LogId, BrokerId)], is_unclean: bool) {
         let mut messages: SortedMap<BrokerId, BytesMut> = SortedMap::new();
         for (log_id, wanted) in logs {
             if let Some(to) =

@@ -73,5 +73,5 @@ fn next_request(topic: &TopicState, reassignment: Reassignment) -> ControllerReq
         let changes = vec![ConfigChange { target: ConfigTarget::Topic(reassignment.name), change }];
         return ControllerRequest::AlterConfigs { changes, validate_only: false };
     }
-    ControllerRequest::Reassign { topics: vec![reassignment], allow_factor_change: true, timeout_ms: LOOK_MS.into() }
+    ControllerRequest::planned_moves(vec![reassignment], true, LOOK_MS.into())
 }

@@ -81,7 +81,7 @@ impl Broker {
             Some(MessageKind::Share) => self.share_message(from, message.body),
             Some(MessageKind::Compaction) => self.compaction_message(from, &message.body),
             Some(MessageKind::Joining) => _ = self.joining_message(now, from, message.body, out),
-            Some(MessageKind::Sizes) => self.sizes_message(message.body),
+            Some(MessageKind::Sizes) => self.sizes_message(now, from, message.body),
             Some(MessageKind::UncleanElections) => self.unclean_message(now, message.body),
             Some(MessageKind::Offline) => self.local.offline.merge(now.monotonic, from, message.body),
             None if message.kind == STORE_MESSAGE => self.store_message(now, from, &message.body),

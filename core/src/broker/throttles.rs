@@ -48,7 +48,9 @@ impl Broker {
                 let Some(leader) = self.local.leaders.get(log_id).and_then(|known| known.leader) else { continue };
                 let mut own =
                     Rates { leader: lists.rate(LEADER, log_id, leader), follower: lists.rate(FOLLOWER, log_id, learner) };
-                if own == Rates::default() && upkeep.balancer == Balancer::On && !assignment.origin.contains(&learner) {
+                let is_balanced =
+                    upkeep.balancer == Balancer::On || self.balancer() == Balancer::On && !self.is_left_alone(log_id);
+                if own == Rates::default() && is_balanced && !assignment.origin.contains(&learner) {
                     own = Rates { leader: Some(upkeep.balancer_rate), follower: Some(upkeep.balancer_rate) };
                 }
                 if own.follower.is_some() {

@@ -63,7 +63,9 @@ impl Broker {
         let assignment = self.cluster().assignment(raft.id()).filter(|known| known.members.epoch == raft.members().epoch)?;
         let partition = self.local.partitions.get(raft.id());
         let is_reckless = self.config.mutant.is(Mutant::ShrunkBelowMinimum);
-        let in_sync_min = partition.filter(|_| self.config.upkeep.shrinks).map(|partition| {
+        let racks_min = partition.map_or(1, |partition| partition.racks_min());
+        // A replica without a vote could be the only one in its rack with an acknowledged record.
+        let in_sync_min = partition.filter(|_| self.config.upkeep.shrinks && racks_min <= 1).map(|partition| {
             usize::try_from(partition.settings().min_insync_replicas).ok().filter(|_| !is_reckless).unwrap_or(1)
         });
         let held = if is_moving { self.target_until_vouched(raft, &assignment) } else { None };
@@ -74,6 +76,12 @@ impl Broker {
             && 2 * self.staying_voters(now, raft) < raft.members().voters().count()
             && self.controller_stays(now);
         let next = if is_urgent { replicas.urgent_change(now, raft, &goal) } else { replicas.next_change(now, raft, &goal) };
+        if matches!(next, Some(NextChange::Ask(VoterChange::Settle(_)))) && racks_min > 1 {
+            // The replica that leaves is deleted then, so another one must have its records for its rack.
+            let wanted = racks_min.min(self.cluster().racks_among(raft.members().voters()));
+            let is_promotion = raft.members().pending.is_some_and(|broker| raft.members().is_voter(broker));
+            return next.filter(|_| is_promotion || self.cluster().racks_among(raft.voters_holding_earlier_entries()) >= wanted);
+        }
         next.or_else(|| {
             let is_due =
                 partition?.settings().unclean_leader_election && replicas.timeouts_without_leader(raft)? >= UNCLEAN_TIMEOUTS;

@@ -15,7 +15,7 @@
 use super::breach::{Breach, breach};
 use super::log_mirror::NodeMirror;
 use super::watch::Watch;
-use ottla_core::ids::{LogId, Term};
+use ottla_core::ids::{Index, LogId, Term};
 use ottla_core::sorted::SortedSet;
 
 impl Watch {
@@ -48,6 +48,21 @@ impl Watch {
         watched.meta = Default::default();
         watched.given_up.clear();
         watched.forget_life();
+    }
+
+    /// A whole site with a majority is gone. Of the committed entries, only those bind that a remaining broker has. The clients'
+    /// history judges the others.
+    pub(crate) fn lost_majority(&mut self) {
+        for (log_id, truth) in &mut self.truth {
+            let is_left = |(index, (entry, _)): &(u64, &(_, _))| {
+                self.nodes.iter().any(|node| node.lost.is_none() && node.holds(*log_id, Index(*index), entry))
+            };
+            let kept = (2..).zip(&truth.committed).take_while(is_left).count();
+            let last = Index(kept as u64 + 1);
+            truth.committed.truncate(kept);
+            truth.chains.retain(|index, _| *index <= last);
+            truth.producers.retain(|index, _| *index <= last);
+        }
     }
 
     /// A broker that is down loses these logs, and keeps its meta log. The caller then shows its disk again.

@@ -107,6 +107,9 @@ impl Cluster {
         match born {
             Ok(Ok(mut broker)) => {
                 broker.set_scrub_rules(self.repairs.scrub);
+                if self.repairs.rebuilt.contains(&node) {
+                    broker.rebuild_lost_site();
+                }
                 self.processors.crowd.into_iter().for_each(|replicas| broker.set_crowd(replicas));
                 if let Some(timeline) = &mut self.trace.timeline {
                     timeline.started(self.now, node, &mut broker);

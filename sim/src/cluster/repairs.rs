@@ -30,6 +30,8 @@ const FETCH_SLACK_BYTES: u64 = 256 * 1024;
 #[derive(Debug, Default)]
 pub(crate) struct Repairs {
     pub(crate) scrub: ScrubRules,
+    /// The brokers that start with `ottla.rebuild.lost.site`.
+    pub(crate) rebuilt: Vec<usize>,
     /// Without backups, `decay` also hits entries that only the other replicas know to be durable.
     pub(super) has_backups: bool,
     /// The log that has got a batch of another partition, and that batch.

@@ -42,12 +42,13 @@ const BROKER_CONFIGS: [&str; 18] = [
     "remote.log.storage.system.enable",
 ];
 /// The same for topics.
-const TOPIC_CONFIGS: [&str; 11] = [
+const TOPIC_CONFIGS: [&str; 12] = [
     "cleanup.policy",
     "compression.type",
     "delete.retention.ms",
     "min.cleanable.dirty.ratio",
     "min.compaction.lag.ms",
+    "min.insync.racks",
     "min.insync.replicas",
     "retention.bytes",
     "segment.bytes",

@@ -1,7 +1,8 @@
 //! Puts brokers into racks that are far apart, takes one rack away, and checks what `ottla cluster what-if` has foretold.
 //!
 //! A rack loses its disks only if that is foretold to be safe, so the usual checks judge the promise. With `check.what_if`,
-//! each topic that can't stop must acknowledge a write in the second half of the outage.
+//! each topic that can't stop must acknowledge a write in the second half of the outage. One of two racks loses its disks if
+//! no topic can lose records, and then starts with `ottla.rebuild.lost.site`.
 
 use super::{RACK_TOKEN, Run};
 use crate::cluster::broker_id;
@@ -82,8 +83,14 @@ impl Run {
             self.cluster.cut(inside, outside, us);
             self.cluster.cut(outside, inside, us);
         }
-        let is_safe = forecast.is_some_and(|topics| topics.iter().all(|(_, harm)| harm.is_none()))
-            && others.iter().all(|other| self.cluster.watch.is_whole(*other));
+        let all =
+            |is_meant: fn(&Harm) -> bool| forecast.as_ref().is_some_and(|topics| topics.iter().all(|(_, harm)| is_meant(harm)));
+        let is_rebuilt = self.racks.count == 2 && all(|harm| !harm.could_lose);
+        let is_safe =
+            (is_rebuilt || all(|harm| harm.is_none())) && others.iter().all(|other| self.cluster.watch.is_whole(*other));
+        if is_destroyed && is_safe && is_rebuilt {
+            self.cluster.repairs.rebuilt.extend(&lost);
+        }
         for node in lost.into_iter().filter(|_| is_destroyed) {
             if is_safe {
                 self.cluster.destroy(node, Some(us));
@@ -94,27 +101,37 @@ impl Run {
         }
     }
 
-    /// The harm to each topic, by the metadata of the active controller. `None` if the controllers could come to harm.
+    /// The harm to each topic, by the metadata of the active controller. `None` if the controllers are all lost.
     fn foretell(&self, lost: &[i32]) -> Option<Vec<(String, Harm)>> {
         let ids = |brokers: &[BrokerId]| Vec::from_iter(brokers.iter().map(|broker| broker.0));
         let broker = self.cluster.broker(self.cluster.watch.latest_leader(LogId::CONTROLLER)?.0)?;
         let voters = ids(&Vec::from_iter(broker.members(LogId::CONTROLLER)?.voters()));
         let running = (0..self.cluster.shape.brokers).filter(|node| self.cluster.is_up(*node)).map(|node| broker_id(node).0);
+        let mut shared = Harm::to_controllers(&voters, &Vec::from_iter(running), lost);
+        shared.could_lose = false;
         let setting = "min.insync.replicas";
         let default = self.cluster.shape.settings.iter().find(|(name, _)| name == setting).map(|(_, value)| value);
         let topics = broker.cluster().topics().map(|topic| {
             let in_sync_min = topic.configs.get(setting).or(default).and_then(|value| value.parse().ok()).unwrap_or(1);
             let harms = topic.partitions.iter().map(|partition| {
                 let in_sync = broker.leadership(partition.log_id).map(|known| ids(&known.in_sync)).unwrap_or_default();
-                Harm::to_partition(&ids(&partition.replicas), &in_sync, in_sync_min, lost)
+                let (replicas, racks_min) = (ids(&partition.replicas), broker.cluster().racks_min(&topic.configs));
+                Harm::to_partition(&replicas, &in_sync, in_sync_min, lost).with_racks(
+                    racks_min,
+                    (&replicas, &in_sync, lost),
+                    |id| broker.cluster().rack_of(BrokerId(id)),
+                )
             });
-            (topic.name.clone(), harms.fold(Harm::default(), Harm::and))
+            (topic.name.clone(), harms.fold(shared, Harm::and))
         });
-        Harm::to_controllers(&voters, &Vec::from_iter(running), lost).is_none().then(|| topics.collect())
+        voters.iter().any(|voter| !lost.contains(voter)).then(|| topics.collect())
     }
 
     /// The outage ends.
     pub(super) fn check_forecast(&mut self) {
+        if !self.cluster.repairs.rebuilt.is_empty() {
+            self.cluster.watch.lost_majority();
+        }
         for (since, topic) in std::mem::take(&mut self.racks.awaited) {
             if !self.shared.acked_at.iter().any(|(key, at)| *at > since && self.shared.plan(*key).name == topic) {
                 let what = format!("A topic that what-if calls safe goes on without the rack, but {topic} has taken no write.");

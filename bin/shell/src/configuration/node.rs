@@ -128,6 +128,10 @@ pub struct NodeConfiguration {
     pub shards: Option<usize>,
     /// With `ottla.election.timeout.ms`.
     pub raft: RaftSettings,
+    /// `ottla.balancer=auto`.
+    pub balances_if_new: bool,
+    /// `ottla.rebuild.lost.site`.
+    pub rebuilds_site: bool,
     /// `ottla.journal.bytes`.
     pub journal_bytes: usize,
     /// The settings that begin with `ottla.scrub.`.
@@ -184,6 +188,8 @@ impl NodeConfiguration {
             reader.choice(super::own::ELECTION_TIMEOUT, RaftSettings::default(), "a number from 900 to 4000", with_timeout);
         let journal_bytes = reader.journal_bytes();
         let scrub = reader.scrub();
+        let balances_if_new = reader.filled(BALANCER).is_none_or(|mode| mode.trim().eq_ignore_ascii_case("auto"));
+        let rebuilds_site = reader.choice(super::own::REBUILD, false, "true or false", |text| text.parse().ok());
         let secret = read_secret(counting).map_err(|(name, sentence)| reader.note(name, sentence));
         for (name, sentence) in LogSettings::read(counting).1 {
             reader.note(name, sentence);
@@ -237,6 +243,8 @@ impl NodeConfiguration {
             raft: raft.unwrap_or_default(),
             journal_bytes: journal_bytes.unwrap_or_default(),
             scrub: scrub.unwrap_or_default(),
+            balances_if_new,
+            rebuilds_site: rebuilds_site.unwrap_or_default(),
             settings: others.map(|entry| (entry.name.clone(), entry.value.clone())).collect(),
         };
         node.topology_faults().into_iter().chain(openness_fault(&node)).for_each(|(name, sentence)| reader.note(name, sentence));
@@ -335,9 +343,9 @@ impl<'a> Reader<'a> {
     fn upkeep(&mut self) -> Option<Upkeep> {
         let default = Upkeep::default();
         let shrinks = self.choice(SHRINK, default.shrinks, "true or false", |text| text.parse().ok());
-        let modes = [("off", Balancer::Off), ("suggest", Balancer::Suggest), ("on", Balancer::On)];
+        let modes = [("auto", Balancer::Off), ("off", Balancer::Off), ("suggest", Balancer::Suggest), ("on", Balancer::On)];
         let mode = |text: &str| modes.iter().find(|(name, _)| *name == text).map(|(_, mode)| *mode);
-        let balancer = self.choice(BALANCER, default.balancer, "off, suggest or on", mode);
+        let balancer = self.choice(BALANCER, default.balancer, "auto, off, suggest or on", mode);
         let rate = self
             .choice(BALANCER_RATE, default.balancer_rate, "a number above 0", |text| text.parse().ok().filter(|rate| *rate > 0));
         Some(Upkeep { shrinks: shrinks?, balancer: balancer?, balancer_rate: rate? })

@@ -49,6 +49,8 @@ pub const SHARDS: &str = "ottla.shards";
 
 /// How long a follower waits for its leader.
 pub const ELECTION_TIMEOUT: &str = "ottla.election.timeout.ms";
+/// Whether lost replicas go on without a majority.
+pub const REBUILD: &str = "ottla.rebuild.lost.site";
 
 /// The pace of the scrubber.
 pub const SCRUB_RATE: &str = "ottla.scrub.bytes.per.second";
@@ -73,7 +75,7 @@ pub const LOG_LEVEL: &str = "ottla.log.level";
 
 /// Whether dead replicas lose their votes.
 pub const SHRINK: &str = "ottla.isr.shrink.enable";
-/// What the balancer does: `off`, `suggest` or `on`.
+/// What the balancer does: `auto`, `off`, `suggest` or `on`.
 pub const BALANCER: &str = "ottla.balancer";
 /// The throttle of the balancer's moves.
 pub const BALANCER_RATE: &str = "ottla.balancer.bytes.per.second";
@@ -90,7 +92,7 @@ pub const REMOTE_STORAGE: &str = "ottla.remote.storage";
 pub const AUDIT_FILE: &str = "ottla.audit.log.file";
 
 /// All settings of Ottla.
-pub const OWN_SETTINGS: [OwnSetting; 44] = [
+pub const OWN_SETTINGS: [OwnSetting; 45] = [
     setting(
         CLUSTER_ID,
         None,
@@ -128,6 +130,12 @@ pub const OWN_SETTINGS: [OwnSetting; 44] = [
         ELECTION_TIMEOUT,
         Some("900"),
         "How long a follower waits for a silent leader before it may begin an election, from 900 to 4000. Raise it for distant racks.",
+    ),
+    setting(
+        REBUILD,
+        Some("false"),
+        "Set it on the new, empty nodes of a destroyed site that had half of the controllers or replicas. Each log then goes on with its longest \
+         remaining replica, which can lose records. Remove it afterwards.",
     ),
     setting(
         SHARDS,
@@ -180,8 +188,9 @@ pub const OWN_SETTINGS: [OwnSetting; 44] = [
     ),
     setting(
         BALANCER,
-        Some("off"),
-        "The balancer evens out disks and leaders: off, suggest (it only logs its moves) or on. Set the same value on all brokers.",
+        Some("auto"),
+        "The balancer evens out traffic, disks and leaders: off, suggest (it only logs its moves), on, or auto. That means on, unless the \
+         cluster began with release 0.2 or earlier. Set the same value on all nodes.",
     ),
     setting(
         BALANCER_RATE,

@@ -12,6 +12,7 @@ use super::survey::{MIN_ISR, Rules, Survey, Topic};
 use crate::client::internal;
 use crate::http::{Call, Caller, Refusal};
 use ottla_core::broker::{OPEN_DANGER, OPEN_REMEDY};
+use ottla_core::config::MIN_INSYNC_RACKS;
 use ottla_core::controller::outage::{is_one_rack_enough, spread};
 use ottla_core::protocol::Text;
 use ottla_core::security::Operation;
@@ -73,7 +74,7 @@ impl Outlook {
 
     fn take(call: &mut Call, survey: &Survey, nodes: &Nodes) -> Result<Outlook, Refusal> {
         let (client, mut round) = (call.client(), Round::without(nodes.down()));
-        let rules = survey.rules(client, &[MIN_ISR, POLICY, RETENTIONS[0], RETENTIONS[1]])?;
+        let rules = survey.rules(client, &[MIN_ISR, MIN_INSYNC_RACKS, POLICY, RETENTIONS[0], RETENTIONS[1]])?;
         let controller = nodes.controller.filter(|_| nodes.operations.contains(&Operation::Describe));
         let quorum = controller.and_then(|controller| round.ask(client, controller, |client| client.controllers()));
         let voters = quorum.map(|quorum| quorum.current_voters.iter().map(|voter| voter.replica_id).collect());
@@ -117,7 +118,8 @@ fn advice(survey: &Survey, rules: &Rules, groups: &Standings, nodes: &Nodes) -> 
     let racks: BTreeMap<i32, &Text> = nodes.all.iter().filter_map(|node| Some((node.id, node.rack.as_ref()?))).collect();
     let has_racks = spread(racks.values()).0 > 1;
     let one_rack = topics(&|topic| {
-        let min = rules.get(&topic.name).and_then(|rules| rules.get(MIN_ISR)?.parse().ok()).filter(|_| has_racks);
+        let own = rules.get(&topic.name).filter(|rules| rules.get(MIN_INSYNC_RACKS).is_none_or(|racks| racks.as_str() == "1"));
+        let min = own.and_then(|rules| rules.get(MIN_ISR)?.parse().ok()).filter(|_| has_racks);
         min.is_some_and(|min| topic.partitions.iter().any(|it| is_one_rack_enough(&it.replicas, min, |id| racks.get(&id))))
     });
     let all = [

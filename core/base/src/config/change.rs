@@ -195,8 +195,11 @@ fn check_broker(kind: ConfigKind, values: Values) -> Result<Values, ChangeFault>
     }
     let is_fixed = |name: &str| is_about_listeners(name) && super::store_setting(name).is_none();
     refuse_all(dynamically, &|name| is_fixed(name) || READ_AT_START.contains(&name) || name.starts_with("ottla."))?;
+    let is_of_racks = |name: &str| name == super::MIN_INSYNC_RACKS;
+    refuse_all("Set these configs for a topic or for all brokers", &|name| is_of_racks(name) && kind != ConfigKind::AllBrokers)?;
+    let other = |name: &str| named(if is_of_racks(name) { super::OWN_TOPIC_SETTINGS } else { &super::THROTTLE_SETTINGS }, name);
     // Unknown names are stored, as in Kafka, where a plug-in might know them.
-    let kept = values.into_iter().map(|(name, value)| match broker_setting(&name).or(named(&super::THROTTLE_SETTINGS, &name)) {
+    let kept = values.into_iter().map(|(name, value)| match broker_setting(&name).or(other(&name)) {
         Some(setting) => Ok((name, setting.check(&value)?)),
         None => Ok((name, value)),
     });

@@ -117,6 +117,10 @@ pub fn resource_value(setting: &Setting, overrides: &Values, source: Source, lay
     if let Some(broker) = setting.synonym.and_then(broker_setting) {
         add_broker_synonyms(broker, layers, &mut synonyms);
         add_coarser(broker.name, layers.file, &mut synonyms);
+    } else if setting.name == super::MIN_INSYNC_RACKS
+        && let Some(value) = layers.cluster.get(setting.name)
+    {
+        synonyms.push(Synonym { name: setting.name.to_string(), value: value.clone(), source: Source::ClusterDefault });
     } else if let Some(own) = setting.synonym.filter(|own| *own == setting.name)
         && let Some(default) = setting.default
     {

@@ -39,6 +39,7 @@ pub use tiered::{check_tiering, has_tiered_storage};
 #[doc(hidden)]
 pub use topic_settings::TierSettings;
 pub use topic_settings::{CleanupPolicy, CompressionType, IMPORT_SETTING, TimestampType, TopicSettings, check_overrides};
+pub use topic_settings::{LEADER_RACK, MIN_INSYNC_RACKS, TOPIC_BALANCER, racks_min};
 pub use topic_table::{OWN_TOPIC_SETTINGS, SCHEMA_SETTINGS, TOPIC_SETTINGS, described_settings};
 
 /// A topic setting by name.

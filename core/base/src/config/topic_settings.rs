@@ -13,6 +13,22 @@ use std::borrow::Cow;
 
 /// A topic with this setting is being imported (see `api/import.rs`).
 pub const IMPORT_SETTING: &str = "ottla.import";
+/// The racks in which acks=all needs a record. A topic or all brokers can have it, but no file: all nodes must agree.
+pub const MIN_INSYNC_RACKS: &str = "min.insync.racks";
+/// The rack of a topic's preferred leaders.
+pub const LEADER_RACK: &str = "ottla.leader.rack";
+/// Whether the balancer may move a topic.
+pub const TOPIC_BALANCER: &str = "ottla.balancer.enable";
+
+/// The value of [`MIN_INSYNC_RACKS`] for a topic with these overrides.
+#[must_use]
+pub fn racks_min(overrides: &Values, of_all_brokers: &Values) -> usize {
+    overrides
+        .get(MIN_INSYNC_RACKS)
+        .or_else(|| of_all_brokers.get(MIN_INSYNC_RACKS))
+        .and_then(|it| it.trim().parse().ok())
+        .unwrap_or(1)
+}
 
 /// The settings of a topic: its overrides, else this broker's values, else the defaults.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -21,6 +37,8 @@ pub struct TopicSettings {
     pub max_message_bytes: i32,
     /// `min.insync.replicas`.
     pub min_insync_replicas: i32,
+    /// `min.insync.racks`.
+    pub min_insync_racks: usize,
     /// `unclean.leader.election.enable`.
     pub unclean_leader_election: bool,
     /// `segment.bytes`.
@@ -116,6 +134,7 @@ impl TopicSettings {
         TopicSettings {
             max_message_bytes: int("max.message.bytes"),
             min_insync_replicas: int("min.insync.replicas"),
+            min_insync_racks: racks_min(overrides, broker.cluster),
             unclean_leader_election: text("unclean.leader.election.enable").eq_ignore_ascii_case("true"),
             segment_bytes: int("segment.bytes"),
             segment_ms: long("segment.ms"),

@@ -1,14 +1,17 @@
-//! Plans replica moves that empty a broker, or that even out the disk usage and the leaders of all brokers. The cluster's
-//! balancer and `ottla cluster` both use it.
+//! Plans replica moves that empty a broker, or that even out the disk usage and the leaders of all brokers. `ottla cluster`
+//! uses it. The cluster's own balancer also weighs traffic: see `balancer/traffic.rs`.
 //!
 //! The planner is greedy: in each step, it chooses the replica move that improves the balance most. A move never crowds a
 //! partition into fewer racks, or more into one rack, except to empty a broker.
+
+mod traffic;
 
 use super::outage::spread;
 use crate::ids::BrokerId;
 use crate::sorted::SortedMap;
 use core::cmp::Reverse;
 pub use ottla_base::moves::{Load, Move};
+pub use traffic::Usage;
 
 /// Two disks are even if they differ by at most this part of the fuller one.
 const TOLERANCE: u64 = 10;

@@ -36,6 +36,8 @@
 //! kind 20 UnregisterBroker broker i32
 //! From level 2 on:
 //! kind 21 EditAccess      edits list (see `access_bytes.rs`), incarnation u64, number u64
+//! From level 6 on:
+//! kind 22 Pin             logs list u64
 //! ```
 //! The kind numbers 14 and 15 are unused, so a new command (metadata record) may take them.
 //!
@@ -156,6 +158,8 @@ pub enum Command {
     Assign(Vec<(LogId, Assignment)>),
     /// A broker leaves the cluster for good.
     UnregisterBroker(BrokerId),
+    /// A person has chosen the replicas of these logs.
+    Pin(Vec<LogId>),
     /// Changes ACLs, users, tokens or quotas.
     EditAccess {
         /// In order.
@@ -256,6 +260,7 @@ impl Command {
             Command::Assign(_) => 19,
             Command::UnregisterBroker(_) => 20,
             Command::EditAccess { .. } => 21,
+            Command::Pin(_) => 22,
         });
         out.u64(proposal.term.0);
         out.u64(proposal.number);
@@ -320,6 +325,7 @@ impl Command {
             }
             Command::Assign(assignments) => out.list(assignments, |out, (log_id, assignment)| assignment.write(*log_id, out)),
             Command::UnregisterBroker(broker) => out.i32(broker.0),
+            Command::Pin(logs) => out.list(logs, |out, log_id| out.u64(log_id.0)),
             Command::EditAccess { edits, origin } => {
                 access_bytes::write_edits(&mut out, edits);
                 origin.write(&mut out);
@@ -371,6 +377,7 @@ impl Command {
             19 => Command::Assign(input.list(12, Assignment::read)?),
             20 => Command::UnregisterBroker(BrokerId(input.i32()?)),
             21 => Command::EditAccess { edits: access_bytes::read_edits(input)?, origin: RequestId::read(input)? },
+            22 => Command::Pin(input.list(8, |input| input.u64().map(LogId))?),
             _ => return None,
         };
         input.end()?;

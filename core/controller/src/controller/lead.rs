@@ -33,6 +33,7 @@ use crate::sorted::SortedMap;
 use crate::time::Instant;
 use crate::tracked::Tracked;
 use bytes::Bytes;
+use ottla_base::voters::LOST_MAJORITY_TERMS;
 use std::collections::VecDeque;
 
 /// Salt of the draws of topic ids.
@@ -133,6 +134,7 @@ impl Lead {
             out: Vec::new(),
         };
         lead.found_cluster();
+        lead.skip_producer_ids();
         lead
     }
 
@@ -141,6 +143,15 @@ impl Lead {
         self.propose_if_legal(Command::BeginCluster(ClusterBirth(keyed(self.seed, &[BIRTH, self.term.0]).max(1))));
         if self.shadow.brokers().next().is_none() {
             self.propose_if_legal(Command::Finalize { level: self.founding.level, voters: self.founding.voters.clone() });
+        }
+    }
+
+    /// A lost majority of the controllers may have given out ids that no other node has heard of. A partition would take the first
+    /// batches of a second producer with such an id for duplicates.
+    fn skip_producer_ids(&mut self) {
+        let any = self.shadow.brokers().next().map(|it| it.registration.id);
+        if let Some(broker) = any.filter(|_| self.term.0 >= LOST_MAJORITY_TERMS) {
+            self.propose_if_legal(Command::ProducerIdBlock { broker, first: self.shadow.next_producer_id(), length: i32::MAX });
         }
     }
 
@@ -225,8 +236,12 @@ impl Lead {
                 (ControllerResponse::ProducerIds { first, length }, vec![command])
             }
         };
+        let pinned = super::pins::pinned_by(&self.shadow, request, &response, &commands);
         for command in commands {
             self.propose(command);
+        }
+        if !pinned.is_empty() {
+            self.propose_if_legal(Command::Pin(pinned));
         }
         match self.in_flight.back() {
             Some(last) => self.waiting.push(Waiting { after: last.number, to: from, id, response }),

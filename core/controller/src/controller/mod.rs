@@ -33,6 +33,7 @@ mod mentions;
 mod message;
 pub mod outage;
 mod output;
+mod pins;
 mod placement;
 mod plan_access;
 mod plan_alter;
@@ -46,6 +47,7 @@ mod plan_tiering;
 mod plan_voters;
 mod profile;
 mod questions;
+mod racks;
 mod recovered;
 mod request;
 mod request_bytes;
@@ -66,7 +68,7 @@ pub use internal_topics::{CONSUMER_OFFSETS, TRANSACTION_STATE, auto_created_topi
 pub use internal_topics::{replicas_setting, topics_with_default_factor};
 pub use ottla_base::levels::{ACCESS_LEVEL, HEALING_LEVEL, JOURNAL_LEVEL, LEVEL_FEATURE, LEVEL_MAX, REMOTE_LEVEL, SHARE_LEVEL};
 #[doc(hidden)]
-pub use ottla_base::levels::{LETTER_USER_LEVEL, REMOTE_CHECK_LEVEL};
+pub use ottla_base::levels::{LETTER_USER_LEVEL, REMOTE_CHECK_LEVEL, SITES_LEVEL};
 pub use output::{ClusterChange, ControllerOutput};
 #[doc(hidden)]
 pub use placement::with_further_replicas;

@@ -28,6 +28,32 @@ impl Harm {
         }
     }
 
+    /// The same for a partition that also has this `min.insync.racks`.
+    #[must_use]
+    pub fn with_racks<R: Ord>(
+        self,
+        racks_min: usize,
+        (replicas, in_sync, lost): (&[i32], &[i32], &[i32]),
+        rack_of: impl Fn(i32) -> Option<R>,
+    ) -> Harm {
+        if racks_min <= 1 {
+            return self;
+        }
+        let racks = |are_left: bool| {
+            spread(
+                replicas
+                    .iter()
+                    .filter(|it| (in_sync.contains(it) && !lost.contains(it)) == are_left)
+                    .filter_map(|it| rack_of(*it)),
+            )
+            .0
+        };
+        Harm {
+            could_stop: self.could_stop || racks(true) < racks_min,
+            could_lose: self.could_lose && (racks(false) >= racks_min || racks(true) == 0),
+        }
+    }
+
     /// For the cluster's metadata. Controllers keep their votes when they lag.
     #[must_use]
     pub fn to_controllers(voters: &[i32], in_sync: &[i32], lost: &[i32]) -> Harm {

@@ -12,10 +12,11 @@ use super::command::Command;
 use super::config_resource::ConfigResource;
 use super::plan_dead_letters as letters;
 use super::plan_tiering::check_tiered_topic;
+use super::racks;
 use super::request::{ConfigChange, ConfigTarget, Refusal, check_room};
 use super::state::{Change, ClusterState};
 use super::topic_name::check_topic_name;
-use crate::config::{BrokerLayers, ChangeFault, ConfigKind, IMPORT_SETTING, Values, changed, values_bytes};
+use crate::config::{BrokerLayers, ChangeFault, ConfigKind, IMPORT_SETTING, Values, changed, racks_min, values_bytes};
 use crate::ids::BrokerId;
 use crate::limits::{CONFIG_RESOURCES_MAX, CONFIG_VALUE_BYTES_MAX};
 use crate::protocol::ErrorCode;
@@ -84,6 +85,8 @@ fn plan_one(state: &ClusterState, change: &ConfigChange, me: BrokerId, file: &Va
             letters::check_defaults(state, BrokerLayers { own: current, ..layers }, BrokerLayers { own: &values, ..layers })
         }
         ConfigTarget::Other(ConfigResource::AllBrokers) => {
+            racks::check_settings(state, current, &values)?;
+            state.topics().try_for_each(|topic| racks::check_demand(state, topic, racks_min(&topic.configs, &values)))?;
             let before = BrokerLayers { own: &nothing, ..layers };
             letters::check_defaults(state, before, BrokerLayers { cluster: &values, ..before })
         }
@@ -105,6 +108,7 @@ fn plan_one(state: &ClusterState, change: &ConfigChange, me: BrokerId, file: &Va
         }
         (ConfigTarget::Topic(_), Some(topic)) => {
             check_tiered_topic(state, &topic.name, &values, layers)?;
+            racks::check_demand(state, topic, state.racks_min(&values))?;
             Ok((!edits.is_empty()).then_some(Command::EditTopicConfigs { id: topic.id, edits }))
         }
         (ConfigTarget::Other(resource), _) => {

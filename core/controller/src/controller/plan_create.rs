@@ -72,7 +72,13 @@ pub(super) fn plan_create(
             Ok(Verdict::Done(created)) => Ok(*created),
             Ok(Verdict::Go(checked)) => check_name_is_free(state, &topic.name).and_then(|()| check_room(state)).and_then(|()| {
                 let id = restored_id(state, &checked.configs).unwrap_or_else(&mut draw_id);
+                let racks_min = state.racks_min(&checked.configs);
                 let command = command_for(state, topic, checked, id, origin)?;
+                if let Command::CreateTopic { partitions, .. } = &command {
+                    partitions
+                        .iter()
+                        .try_for_each(|it| super::racks::check_spread(state, &topic.name, &it.replicas, racks_min))?;
+                }
                 let created = created_by(&command);
                 if !validate_only {
                     let change = state.apply(&command);

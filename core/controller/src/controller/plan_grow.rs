@@ -46,13 +46,18 @@ pub(super) fn plan_grow(
             }
             Ok(0) => None,
             Ok(added) => {
-                if !validate_only {
-                    let command = command_for(state, topic, added, origin);
+                let (command, mut refusal) = (command_for(state, topic, added, origin), None);
+                if let (Command::AddPartitions { partitions, .. }, Some(known)) = (&command, state.topic(&topic.name)) {
+                    let min = state.racks_min(&known.configs);
+                    refusal =
+                        partitions.iter().find_map(|it| super::racks::check_spread(state, &topic.name, &it.replicas, min).err());
+                }
+                if !validate_only && refusal.is_none() {
                     let change = state.apply(&command);
                     assert!(matches!(change, Change::PartitionsAdded { .. }), "it was checked: {command:?}");
                     commands.push(command);
                 }
-                None
+                refusal
             }
         };
         growths.push(TopicGrowth { name: topic.name.clone(), refusal });

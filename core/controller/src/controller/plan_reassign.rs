@@ -87,6 +87,8 @@ fn check(
     if target == next.target {
         return Ok(None);
     }
+    let racks_min = state.racks_min(&topic.configs).min(state.racks_among(next.target.iter().copied()));
+    super::racks::check_spread(state, name, &target, racks_min)?;
     for broker in target.iter().filter(|broker| !partition.replicas.contains(broker)) {
         check_room(state)?;
         next.add_learner(*broker, state.folder_of(*broker));

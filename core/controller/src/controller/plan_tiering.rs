@@ -1,4 +1,4 @@
-//! The controller decides whether a topic may have its settings of tiered storage and of dead letters.
+//! The controller decides whether a topic may have its settings of tiered storage, of racks and of dead letters.
 
 use super::request::Refusal;
 use super::state::ClusterState;
@@ -16,6 +16,7 @@ pub(super) fn check_tiered_topic(
     let nothing = Values::new();
     let before = state.topic(name).map_or(&nothing, |topic| &topic.configs);
     check_tiering(before, after, layers).map_err(|message| Refusal::new(ErrorCode::InvalidConfig, message))?;
+    super::racks::check_settings(state, before, after)?;
     if after.contains_key(crate::config::share::TAKES_DEAD_LETTERS) && state.level() < super::SHARE_LEVEL {
         Err(not_finalized(ErrorCode::InvalidConfig))
     } else if !TierSettings::is_enabled_in(after) {

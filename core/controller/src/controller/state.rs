@@ -320,6 +320,7 @@ impl ClusterState {
             Command::SetProfile(broker, profile) => self.set_profile(*broker, profile),
             Command::Assign(assignments) => self.assign(assignments),
             Command::UnregisterBroker(broker) => self.unregister(*broker),
+            Command::Pin(logs) => self.pin(logs),
             Command::EditAccess { edits, origin } => self.edit_access(edits, *origin),
         }
     }
@@ -467,6 +468,7 @@ impl ClusterState {
         self.bytes -= bytes::of_topic(&topic);
         for partition in &topic.partitions {
             self.logs.remove(&partition.log_id);
+            self.elastic.pinned.remove(&partition.log_id);
             self.bytes -= self.elastic.assignments.remove(&partition.log_id).as_ref().map_or(0, bytes::of_assignment);
         }
         self.deleted_epochs.remember(&name, self.epoch_max_of(&topic));

@@ -208,6 +208,8 @@ pub struct RaftGroup {
     high_watermark: Offset,
     is_serving: bool,
     is_open: bool,
+    /// A lost majority has asked this learner for its log, which may be the longest. Until it hears of a leader.
+    is_called: bool,
     /// Which of its promises the replica knows.
     promises: Promises,
     /// Voters that knew nothing either when this replica was born, with the ids of their data folders.
@@ -299,6 +301,7 @@ impl RaftGroup {
             high_watermark,
             is_serving: false,
             is_open: false,
+            is_called: false,
             promises: start.promises,
             born_with: start.born_with.into(),
             opens_at: 0,

@@ -4,6 +4,7 @@
 //! These messages are little-endian, and each covers many logs. A message has its kind (u8), `folder` (u64), `life` (u64) and
 //! `count` (u16). Then it has `count` items, whose form depends on the kind:
 //! - Kind 1, `Ask`: log id u64, round u32, last index u64, and a byte that is 1 if the replica takes no part in Raft yet, else 0.
+//!   A forced question adds 2 to that byte.
 //!   `folder` is the id of the asking broker's data folder. `life` is a random number that identifies this start of that broker.
 //! - Kind 3 is the same, but each item ends with the epoch of the log's replica set (u64). A broker uses it if one such epoch is
 //!   not 0.
@@ -28,6 +29,8 @@ pub(crate) struct Ask {
     pub last: Index,
     /// Whether the asker's replica takes no part in raft yet.
     pub is_mute: bool,
+    /// Whether the asker goes on even if a majority is lost.
+    pub is_forced: bool,
     /// The epoch of the asker's members.
     pub epoch: u64,
 }
@@ -86,7 +89,7 @@ impl RecallMessage {
                     out.put_u64_le(ask.log_id.0);
                     out.put_u32_le(ask.round);
                     out.put_u64_le(ask.last.0);
-                    out.put_u8(u8::from(ask.is_mute));
+                    out.put_u8(u8::from(ask.is_mute) + 2 * u8::from(ask.is_forced));
                     if kind == 3 {
                         out.put_u64_le(ask.epoch);
                     }
@@ -131,9 +134,10 @@ impl RecallMessage {
                     let log_id = LogId(input.try_get_u64_le().ok()?);
                     let round = input.try_get_u32_le().ok()?;
                     let last = Index(number(input, NUMBER_MAX)?);
-                    let is_mute = input.try_get_u8().ok()? == 1;
+                    let flags = input.try_get_u8().ok()?;
+                    let (is_mute, is_forced) = (flags & 1 > 0, flags & 2 > 0);
                     let epoch = if kind == 3 { input.try_get_u64_le().ok()? } else { 0 };
-                    asked.push(Ask { log_id, round, last, is_mute, epoch });
+                    asked.push(Ask { log_id, round, last, is_mute, is_forced, epoch });
                 }
                 RecallMessage::Ask { folder, life, asked }
             }
@@ -175,7 +179,7 @@ mod tests {
 
     #[test]
     fn messages_give_themselves_back_and_nonsense_does_not() {
-        let ask = Ask { log_id: LogId(7), round: 3, last: Index(9), is_mute: true, epoch: 0 };
+        let ask = Ask { log_id: LogId(7), round: 3, last: Index(9), is_mute: true, is_forced: false, epoch: 0 };
         let last = Position { term: Term(4), index: Index(88) };
         let tell = |told| Tell { log_id: LogId(7), round: 3, told };
         let told = vec![
@@ -210,7 +214,7 @@ mod tests {
 
     #[test]
     fn a_message_of_too_many_items_is_dropped() {
-        let ask = Ask { log_id: LogId(7), round: 3, last: Index(9), is_mute: true, epoch: 0 };
+        let ask = Ask { log_id: LogId(7), round: 3, last: Index(9), is_mute: true, is_forced: false, epoch: 0 };
         let asked = vec![ask; RECALL_ITEMS_MAX];
         let bytes = RecallMessage::Ask { folder: 1, life: 2, asked }.encode();
         assert!(RecallMessage::decode(bytes.clone()).is_some());

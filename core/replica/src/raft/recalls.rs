@@ -54,8 +54,10 @@
 //! are fewer than half of the voters. Every majority that has elected a leader or committed an entry then has a voter that
 //! remembers it. And a candidate or leader that has lost its disk counts no old vote or acknowledgement any more.
 //!
-//! If two of a Raft group's three voters lose their disks at the same time, neither votes again, and the group can't elect a
-//! leader. The remaining voter can't tell them all the votes that they had cast and all the entries that they had acknowledged.
+//! **A lost majority.** If half of the voters or more lose their disks, the others can't tell them all their promises, and the group
+//! can't elect a leader. The operator may *force* the questions. They then go to all members, and one answer with a log is enough. So
+//! the floor is the end of the longest log that is left. If a learner has that log, it runs for leader and hands over. Each lost voter
+//! has answered from an empty disk, so no earlier majority still runs somewhere.
 
 use super::recall::{Ask, RecallMessage, Told};
 use crate::ids::{BrokerId, Index, LogId, Term};
@@ -64,6 +66,7 @@ use crate::log::{Position, Promises};
 use crate::mutant::Mutant;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::time::Instant;
+use ottla_base::voters::LOST_MAJORITY_TERMS;
 
 /// The result of the answers about a group.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -103,6 +106,8 @@ struct Inquiry {
     epoch: u64,
     /// So many of the others may have lost their promises too.
     forgetful_max: usize,
+    /// If the questions are forced: the others whose promises count.
+    forced: Option<Vec<BrokerId>>,
 }
 
 /// All open questions of this broker.
@@ -115,11 +120,13 @@ pub(super) struct Recalls {
     /// Questions for the next round of the engine.
     urgent: SortedSet<(BrokerId, LogId)>,
     ask_at: Instant,
+    /// If the operator allows forced questions: the groups that have just gone on without a majority.
+    pub forced: Option<Vec<LogId>>,
 }
 
 impl Recalls {
     pub(super) fn new(life: u64, now: Instant) -> Recalls {
-        Recalls { life, began_at: now, inquiries: SortedMap::new(), urgent: SortedSet::new(), ask_at: now }
+        Recalls { life, began_at: now, inquiries: SortedMap::new(), urgent: SortedSet::new(), ask_at: now, forced: None }
     }
 
     /// The number that identifies this start of the broker.
@@ -152,6 +159,7 @@ impl Recalls {
             is_asked: false,
             epoch: 0,
             forgetful_max: 0,
+            forced: None,
         };
         self.inquiries.insert(log_id, inquiry);
     }
@@ -179,8 +187,17 @@ impl Recalls {
         if let Some(inquiry) = self.inquiries.get_mut(&log_id) {
             self.urgent.extend(others.iter().map(|other| (*other, log_id)));
             (inquiry.others, inquiry.epoch, inquiry.has_past, inquiry.lives) = (others, epoch, true, None);
+            inquiry.forced = None;
             inquiry.next_round();
         }
+    }
+
+    /// Starts over with forced questions to all these other members, unless they are forced already.
+    pub(super) fn force(&mut self, log_id: LogId, all: impl Iterator<Item = BrokerId>) {
+        let Some(inquiry) = self.inquiries.get(&log_id).filter(|inquiry| inquiry.forced.is_none()) else { return };
+        let witnesses = inquiry.others.clone();
+        self.members_changed(log_id, all.collect(), inquiry.epoch);
+        self.inquiries.entry(log_id).and_modify(|inquiry| inquiry.forced = Some(witnesses));
     }
 
     /// Ends the questions about a group.
@@ -248,7 +265,14 @@ impl Recalls {
         for (to, log_id) in core::mem::take(&mut self.urgent) {
             let Some(inquiry) = self.inquiries.get(&log_id).filter(|inquiry| inquiry.begins_at <= now) else { continue };
             let Some((is_mute, last)) = replica(log_id) else { continue };
-            asked.entry(to).or_default().push(Ask { log_id, round: inquiry.round, last, is_mute, epoch: inquiry.epoch });
+            asked.entry(to).or_default().push(Ask {
+                log_id,
+                round: inquiry.round,
+                last,
+                is_mute,
+                is_forced: inquiry.forced.is_some(),
+                epoch: inquiry.epoch,
+            });
         }
         let mut messages = Vec::new();
         for (to, asked) in asked {
@@ -277,7 +301,7 @@ impl Recalls {
     pub(super) fn outcome(&mut self, log_id: LogId, promises: Promises, now: Instant, mutant: Mutant) -> Outcome {
         let began_at = self.began_at;
         let Some(inquiry) = self.inquiries.get_mut(&log_id) else { return Outcome::Open };
-        if promises == Promises::Unknown && log_id == LogId::CONTROLLER {
+        if promises == Promises::Unknown && log_id == LogId::CONTROLLER && self.forced.is_none() {
             let is_late = now >= began_at.plus_ms(BOOTSTRAP_WAIT_MS);
             if let Some(with) = inquiry.birth(is_late, mutant) {
                 return Outcome::Birth(with);
@@ -286,6 +310,9 @@ impl Recalls {
         let Some(known) = inquiry.known() else { return Outcome::Open };
         let lives = inquiry.answers.iter().map(|(other, answer)| (*other, answer.life)).collect();
         if inquiry.lives.as_ref() == Some(&lives) || inquiry.others.is_empty() {
+            if promises == Promises::Unknown && inquiry.has_lost_majority() {
+                self.forced.iter_mut().for_each(|logs| logs.push(log_id));
+            }
             return known;
         }
         inquiry.lives = Some(lives);
@@ -327,7 +354,7 @@ impl Inquiry {
     fn known(&self) -> Option<Outcome> {
         let mut term = Term::BIRTH;
         let mut floor = Position { term: Term::BIRTH, index: Index::BIRTH };
-        let mut may_forget = self.forgetful_max;
+        let mut may_forget = if self.forced.is_some() { self.others.len().saturating_sub(1) } else { self.forgetful_max };
         for other in &self.others {
             match self.answers.get(other)?.told {
                 Told::Something { term: its, last, .. } => (term, floor) = (term.max(its), floor.max(last)),
@@ -335,7 +362,12 @@ impl Inquiry {
                 Told::Nothing => return None,
             }
         }
-        Some(Outcome::Known { term, floor })
+        let skipped = if self.has_lost_majority() { LOST_MAJORITY_TERMS } else { 0 };
+        Some(Outcome::Known { term: Term(term.0 + skipped).min(Term::MAX), floor })
+    }
+
+    fn has_lost_majority(&self) -> bool {
+        self.forced.iter().flatten().filter(|other| !self.has_told(**other)).count() > self.forgetful_max
     }
 }
 

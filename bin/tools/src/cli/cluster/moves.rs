@@ -97,7 +97,7 @@ impl Moving {
     fn carry_out(&self, client: &mut Client, moves: &[Move]) -> Result<(), Failed> {
         for moves in moves.chunks(self.at_once.into()) {
             need_leaders(client, moves)?;
-            client.reassign(moves)?;
+            client.reassign_as_planned(moves)?;
             wait(client)?;
         }
         Ok(())

@@ -69,6 +69,7 @@ struct Outage {
     lost: Vec<i32>,
     /// Every topic and group shares it.
     of_controllers: Harm,
+    keeps_a_controller: bool,
 }
 
 impl WhatIf {
@@ -90,7 +91,8 @@ impl WhatIf {
         let lost = Vec::from_iter(lost);
         let of_controllers =
             Harm::to_controllers(&voters, &super::recent_voters(&quorum, |voter| voter.last_caught_up_timestamp), &lost);
-        let outage = Outage { layout, lost, of_controllers };
+        let keeps_a_controller = voters.iter().any(|voter| !lost.contains(voter));
+        let outage = Outage { layout, lost, of_controllers, keeps_a_controller };
 
         let mut summary = Section::new("outage", &["lost nodes", "topics checked", "safe"]);
         let sections = [outage.controllers(voters), outage.topics(), outage.groups(client)?];
@@ -136,7 +138,7 @@ impl Outage {
     fn topics(&self) -> Section {
         let mut section = Section::new("topics", &["topic", "partitions", "could stop", "could lose records", "what to change"]);
         for Topic { name, partitions, .. } in &self.layout.topics {
-            let harms = Vec::from_iter(partitions.iter().map(|partition| self.harm(partition).and(self.of_controllers)));
+            let harms = Vec::from_iter(partitions.iter().map(|partition| self.whole_harm(partition)));
             let harmed = partitions.iter().filter(|partition| !self.harm(partition).is_none());
             let mut remedies = Vec::from_iter(BTreeSet::from_iter(harmed.map(|partition| self.remedy(partition))));
             remedies.extend((!self.of_controllers.is_none()).then(|| "It needs the controllers.".into()));
@@ -153,7 +155,7 @@ impl Outage {
     fn groups(&self, client: &mut Client) -> Result<Section, Failed> {
         let mut section = Section::new("groups", &["group", "could stop", "could lose offsets"]);
         let topic = self.layout.topics.iter().filter(|topic| topic.name.as_str() == OFFSETS_TOPIC);
-        let harms = Vec::from_iter(topic.flat_map(|topic| &topic.partitions).map(|it| self.harm(it).and(self.of_controllers)));
+        let harms = Vec::from_iter(topic.flat_map(|topic| &topic.partitions).map(|it| self.whole_harm(it)));
         if !harms.is_empty() && harms.iter().all(|harm| harm.is_none()) {
             return Ok(section);
         }
@@ -180,16 +182,34 @@ impl Outage {
         Ok(section)
     }
 
+    /// A remaining replica knows its topic, so a rebuilt site gets its records although the last metadata may be lost.
+    fn whole_harm(&self, partition: &Partition) -> Harm {
+        let mut shared = self.of_controllers;
+        shared.could_lose &= !self.keeps_a_controller;
+        self.harm(partition).and(shared)
+    }
+
     /// Before, during and after a reassignment, and for each `min.insync.replicas` that the partition may have.
-    fn harm(&self, Partition { replicas, in_sync, reassignment, min_isr, .. }: &Partition) -> Harm {
+    fn harm(&self, Partition { at, replicas, in_sync, reassignment, min_isr, .. }: &Partition) -> Harm {
         let changes = reassignment.iter().flat_map(|it| [&it.adding_replicas[..], &it.removing_replicas]).chain([&[][..]]);
         let stages = changes.map(|without| Vec::from_iter(replicas.iter().copied().filter(|broker| !without.contains(broker))));
         let minimums = min_isr.map_or([1, usize::MAX], |min| [min; 2]);
-        let harms = stages.flat_map(|replicas| minimums.map(|min| Harm::to_partition(&replicas, in_sync, min, &self.lost)));
+        let harms = stages.flat_map(|replicas| {
+            minimums.map(|min| {
+                Harm::to_partition(&replicas, in_sync, min, &self.lost).with_racks(
+                    self.layout.racks_min(&at.topic),
+                    (&replicas, in_sync, &self.lost),
+                    |broker| self.layout.rack_of(broker),
+                )
+            })
+        });
         harms.fold(Harm::default(), Harm::and)
     }
 
-    fn remedy(&self, Partition { replicas, reassignment, min_isr, .. }: &Partition) -> String {
+    fn remedy(&self, Partition { at, replicas, reassignment, min_isr, .. }: &Partition) -> String {
+        let racks_min = self.layout.racks_min(&at.topic);
+        let (racks_left, _) =
+            spread(replicas.iter().filter(|it| !self.lost.contains(it)).filter_map(|it| self.layout.rack_of(*it)));
         let helps = |min: &usize| Harm::to_partition(replicas, replicas, *min, &self.lost).is_none();
         let (_, fullest) = spread(replicas.iter().filter_map(|broker| self.layout.rack_of(*broker)));
         // With a value that one rack satisfies, the loss of that rack would cost records.
@@ -197,11 +217,17 @@ impl Outage {
         match min_isr {
             None => "Allow this user DescribeConfigs on it: its min.insync.replicas is unknown.".into(),
             Some(_) if reassignment.is_some() => "Ask again when its reassignment has ended.".into(),
+            Some(_) if racks_min > racks_left.max(1) => {
+                "It waits until you rebuild the site. To go on at once, it needs a further rack.".into()
+            }
             Some(min) if helps(min) => "Bring all its replicas in sync (`ottla cluster status`).".into(),
             Some(min) if let Some(better) = nearest(*min) => format!("Set min.insync.replicas={better}."),
             Some(_) if replicas.len() < 3 => "Give it three replicas (kafka-reassign-partitions).".into(),
             Some(_) if fullest > replicas.len().div_ceil(self.layout.rack_count().max(1)) => {
                 "Spread its replicas (`ottla cluster balance`).".into()
+            }
+            Some(_) if racks_min < 2 && racks_left == 1 && self.layout.rack_count() == 2 => {
+                "Set min.insync.racks=2 to keep its records. To go on at once, it needs a third rack.".into()
             }
             Some(_) => "No setting helps. Most replicas must be on other brokers, as with 3 or 5 replicas in three racks.".into(),
         }

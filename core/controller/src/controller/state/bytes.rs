@@ -17,7 +17,8 @@
 //! part 6  epochs of deleted names: next number u64, forgotten epoch max i32, list of parts: number u64, name text,
 //!         epoch max i32
 //! part 7  from level 1 on: level u16, profiles list (broker i32, profile), assignments list (log u64, assignment),
-//!         unregistered list (broker i32, directory u128)
+//!         unregistered list (broker i32, directory u128); from level 6 on, unless both are empty: balances by default
+//!         bool, pinned logs list u64
 //! part 8  after the first change of access: revision u64, revision of ACLs u64, decoy key option 32 bytes,
 //!         requests list (incarnation u64, number u64), edits list (see `controller/access_bytes.rs`)
 //! ```

@@ -13,7 +13,8 @@ use crate::config::{Values, cordon};
 use crate::disk::FolderRules;
 use crate::ids::{BrokerId, LogId};
 use crate::limits::BROKERS_MAX;
-use crate::sorted::SortedMap;
+use crate::sorted::{SortedMap, SortedSet};
+use ottla_base::levels::SITES_LEVEL;
 use ottla_base::members::Member;
 use std::borrow::Cow;
 use std::collections::VecDeque;
@@ -26,11 +27,13 @@ pub(super) struct Elastic {
     pub assignments: SortedMap<LogId, Assignment>,
     /// Unregistered brokers and their data folders, the oldest first.
     pub unregistered: VecDeque<(BrokerId, u128)>,
+    pub balances_by_default: bool,
+    pub pinned: SortedSet<LogId>,
 }
 
 impl Elastic {
     pub(super) fn write(&self, out: &mut ByteWriter) {
-        let Elastic { level, profiles, assignments, unregistered } = self;
+        let Elastic { level, profiles, assignments, unregistered, balances_by_default, pinned } = self;
         out.u16(*level);
         out.each(profiles.iter(), |out, (broker, profile)| {
             out.i32(broker.0);
@@ -41,15 +44,25 @@ impl Elastic {
             out.i32(broker.0);
             out.u128(*directory);
         });
+        if *balances_by_default || !pinned.is_empty() {
+            out.bool(*balances_by_default);
+            out.each(pinned.iter(), |out, log_id| out.u64(log_id.0));
+        }
     }
 
     pub(super) fn read(input: &mut ByteReader<'_>) -> Option<Elastic> {
-        Some(Elastic {
+        let mut elastic = Elastic {
             level: input.u16()?,
             profiles: input.list(8, |input| Some((BrokerId(input.i32()?), Profile::read(input)?)))?.into_iter().collect(),
             assignments: input.list(12, Assignment::read)?.into_iter().collect(),
             unregistered: input.list(20, |input| Some((BrokerId(input.i32()?), input.u128()?)))?.into(),
-        })
+            ..Elastic::default()
+        };
+        if input.end().is_none() {
+            elastic.balances_by_default = input.bool()?;
+            elastic.pinned = input.list(8, |input| input.u64().map(LogId))?.into_iter().collect();
+        }
+        Some(elastic)
     }
 }
 
@@ -179,12 +192,33 @@ impl ClusterState {
         self.topics().flat_map(|topic| &topic.partitions).filter(|partition| partition.replicas.contains(&broker)).count()
     }
 
+    /// Whether the cluster began with a release whose balancer is on by default.
+    #[must_use]
+    pub fn balances_by_default(&self) -> bool {
+        self.elastic.balances_by_default
+    }
+
+    /// Whether a person has chosen the replicas of a log.
+    #[must_use]
+    pub fn is_pinned(&self, log_id: LogId) -> bool {
+        self.elastic.pinned.contains(&log_id)
+    }
+
+    pub(super) fn pin(&mut self, logs: &[LogId]) -> Change {
+        let before = self.elastic.pinned.len();
+        if self.level() >= SITES_LEVEL {
+            self.elastic.pinned.extend(logs.iter().copied().filter(|log_id| self.logs.contains_key(log_id)));
+        }
+        if self.elastic.pinned.len() > before { Change::Quiet } else { Change::Ignored }
+    }
+
     pub(super) fn finalize(&mut self, level: u16, voters: &[BrokerId]) -> Change {
         let first = Assignment::first(voters);
         if level <= self.level() || !first.is_valid() {
             return Change::Ignored;
         }
         self.elastic.level = level;
+        self.elastic.balances_by_default |= level >= SITES_LEVEL && self.brokers.is_empty();
         self.elastic.assignments.entry(LogId::CONTROLLER).or_insert(first);
         Change::Finalized
     }

@@ -77,6 +77,21 @@ impl RaftGroup {
         &self.members
     }
 
+    /// Leader only: the voters that have this entry on disk, and one of this term. So no log without the entry counts as longer.
+    pub fn voters_holding(&self, index: Index) -> impl Iterator<Item = BrokerId> {
+        let holds = move |last: Index| {
+            last >= index
+                && last.0 + 1 >= self.log().first_index().0
+                && self.log().term(last.min(self.log().last_index())) == self.term()
+        };
+        self.members.voters().filter(move |voter| holds(self.matched(*voter)))
+    }
+
+    /// Leader only: the voters that have all entries from before the last change of the members.
+    pub fn voters_holding_earlier_entries(&self) -> impl Iterator<Item = BrokerId> {
+        self.voters_holding(self.membership.covers)
+    }
+
     /// Whether no other replica votes.
     pub(super) fn is_only_voter(&self) -> bool {
         self.members.voters().eq([self.me])
@@ -84,12 +99,14 @@ impl RaftGroup {
 
     /// A controller whose removal is not settled runs for leader if the others find none. It may have the only copy of committed
     /// entries after one of them lost its disk, and without a leader nobody can give its vote back. It does not count itself (Raft
-    /// thesis 4.2.2).
+    /// thesis 4.2.2). A learner does the same after the loss of a majority.
     pub(super) fn stand_in(&mut self, config: &ReplicasConfig) -> bool {
         let is_leaving = self.id == LogId::CONTROLLER && self.members.pending == Some(self.me) && !self.members.is_voter(self.me);
         let is_turn = self.ticks.is_multiple_of(config.raft.election_ticks as u64) && self.is_idle_on_disk();
-        let runs =
-            is_leaving && is_turn && self.timeouts_without_leader(config) > Some(1) && !config.mutant.is(Mutant::NoStandIn);
+        let runs = (is_leaving || self.is_called)
+            && is_turn
+            && self.timeouts_without_leader(config) > Some(1)
+            && !config.mutant.is(Mutant::NoStandIn);
         if runs {
             let _ = self.node.raw().campaign();
             self.impose_timeout(config);
@@ -233,6 +250,7 @@ impl RaftGroup {
         let is_stand_in = kind == MessageType::MsgRequestVote && !self.members.is_voter(from);
         if is_of_leader(kind) && message.term >= self.node.term() {
             self.membership.led_at = self.ticks;
+            self.is_called = false;
         } else if kind == MessageType::MsgHeartbeat && !self.may_lead() && !is_silent {
             // A learner or a lost replica does not run for leader, so only an answer tells the leader of its later term.
             self.answer_unasked(from, MessageType::MsgAppendResponse);

@@ -59,7 +59,7 @@ impl RaftGroup {
     }
 
     /// Answers a replica of this group that lost its promises. `None` if this replica may not answer yet.
-    pub(crate) fn tell(&self, asker: BrokerId, folder: u64, has_past: bool) -> Option<Told> {
+    pub(crate) fn tell(&mut self, asker: BrokerId, folder: u64, has_past: bool, is_forced: bool) -> Option<Told> {
         if !self.is_made() || self.members.get(asker).is_none() {
             return None;
         }
@@ -74,7 +74,9 @@ impl RaftGroup {
         if let Promises::Bounded(floor) = self.promises {
             last = last.max(floor);
         }
-        if !self.members.is_voter(self.me) && self.members.pending != Some(self.me) {
+        if is_forced {
+            self.is_called = !self.members.is_voter(self.me) && self.leader().is_none();
+        } else if !self.members.is_voter(self.me) && self.members.pending != Some(self.me) {
             // No commit has counted this learner, and no leader need ever have its last entries.
             last = Position { term: Term::BIRTH, index: Index::BIRTH };
         }

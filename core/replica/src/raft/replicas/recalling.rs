@@ -69,6 +69,26 @@ impl Replicas {
         }
     }
 
+    /// Allows [`Replicas::force_recalls`]. The broker then founds no new cluster.
+    #[doc(hidden)]
+    pub fn allow_lost_majorities(&mut self) {
+        self.recalls.forced.get_or_insert_default();
+    }
+
+    /// Forces the questions of the groups whose members have such an epoch. Returns those that have just gone on without a majority.
+    #[doc(hidden)]
+    pub fn force_recalls(&mut self, is_decided: impl Fn(LogId, u64) -> bool) -> Vec<LogId> {
+        let Some(forced) = self.recalls.forced.as_mut().map(core::mem::take) else { return Vec::new() };
+        for id in self.recalls.groups().collect::<Vec<_>>() {
+            if let Some(members) =
+                self.groups.get(&id).map(|group| group.members()).filter(|members| is_decided(id, members.epoch))
+            {
+                self.recalls.force(id, members.brokers().filter(|broker| *broker != self.config.broker));
+            }
+        }
+        forced
+    }
+
     /// Handles a question or an answer of another broker.
     pub(super) fn recall_message(&mut self, now: Now, from: BrokerId, body: Bytes) {
         match RecallMessage::decode(body) {
@@ -103,7 +123,7 @@ impl Replicas {
             let differs = ask.epoch != group.members().epoch;
             if differs {
                 group.tell_members(from);
-            } else if let Some(answer) = group.tell(from, folder, has_past) {
+            } else if let Some(answer) = group.tell(from, folder, has_past, ask.is_forced) {
                 told.push(Tell { log_id: ask.log_id, round: ask.round, told: answer });
             }
             if !differs {

@@ -1,0 +1,63 @@
+//! The controller refuses each change after which a partition would be in fewer racks than its `min.insync.racks`.
+
+use super::config_resource::ConfigResource;
+use super::plan_cluster::not_finalized;
+use super::request::Refusal;
+use super::state::{ClusterState, TopicState};
+use crate::config::{LEADER_RACK, MIN_INSYNC_RACKS, TOPIC_BALANCER, Values, racks_min};
+use crate::ids::BrokerId;
+use crate::protocol::ErrorCode;
+use ottla_base::levels::SITES_LEVEL;
+
+impl ClusterState {
+    /// The rack of a broker.
+    #[must_use]
+    pub fn rack_of(&self, broker: BrokerId) -> Option<&str> {
+        self.broker(broker)?.registration.rack.as_deref()
+    }
+
+    /// In how many racks these brokers are. One without a rack may be in any of them, and adds none.
+    pub fn racks_among(&self, brokers: impl IntoIterator<Item = BrokerId>) -> usize {
+        super::outage::spread(brokers.into_iter().filter_map(|broker| self.rack_of(broker))).0.max(1)
+    }
+
+    /// The `min.insync.racks` of a topic with these overrides.
+    #[must_use]
+    pub fn racks_min(&self, overrides: &Values) -> usize {
+        racks_min(overrides, self.configs(&ConfigResource::AllBrokers))
+    }
+}
+
+/// Checks the replicas that a partition of this topic is to have.
+pub(super) fn check_spread(state: &ClusterState, topic: &str, replicas: &[BrokerId], min: usize) -> Result<(), Refusal> {
+    if min <= 1 || state.racks_among(replicas.iter().copied()) >= min {
+        return Ok(());
+    }
+    let ids = Vec::from_iter(replicas.iter().map(|broker| broker.0));
+    let message = format!(
+        "{MIN_INSYNC_RACKS}={min} needs more racks than a partition of {topic} has on the brokers {ids:?}. Set broker.rack, give \
+         the topic replicas in more racks (`ottla cluster balance`), or give it a lower value."
+    );
+    Err(Refusal::new(ErrorCode::InvalidConfig, message))
+}
+
+/// Checks a topic whose `min.insync.racks` becomes `min`.
+pub(super) fn check_demand(state: &ClusterState, topic: &TopicState, min: usize) -> Result<(), Refusal> {
+    let partitions = topic.partitions.iter().take(if min > state.racks_min(&topic.configs) { usize::MAX } else { 0 });
+    partitions.filter_map(|it| state.assignment(it.log_id)).try_for_each(|it| check_spread(state, &topic.name, &it.target, min))
+}
+
+/// Checks the new settings of a topic, or of all brokers. Earlier releases would ignore them.
+pub(super) fn check_settings(state: &ClusterState, before: &Values, after: &Values) -> Result<(), Refusal> {
+    let new = |name: &str| after.get(name).filter(|value| before.get(name) != Some(value));
+    if state.level() < SITES_LEVEL && [MIN_INSYNC_RACKS, LEADER_RACK, TOPIC_BALANCER].into_iter().any(|name| new(name).is_some())
+    {
+        return Err(not_finalized(ErrorCode::InvalidConfig));
+    }
+    match new(LEADER_RACK).filter(|rack| !state.brokers().any(|broker| broker.registration.rack.as_ref() == Some(rack))) {
+        Some(rack) => {
+            Err(Refusal::new(ErrorCode::InvalidConfig, format!("{LEADER_RACK}: no broker has the broker.rack {rack:?}.")))
+        }
+        None => Ok(()),
+    }
+}
