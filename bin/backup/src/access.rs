@@ -11,7 +11,9 @@ use ottla_core::api::backup::{BackupOrder, stored_upsertion};
 use ottla_core::config::Source;
 use ottla_core::protocol::ErrorCode;
 use ottla_core::protocol::messages::{alter_user_scram_credentials as alter_users, list_config_resources};
-use ottla_core::security::{Acl, AclFilter, Operation, PatternType, Permission, QuotaEntity, QuotaKind, QuotaName, ResourceType};
+use ottla_core::security::{
+    Acl, AclFilter, Operation, PatternType, Permission, QuotaEntity, QuotaKind, QuotaName, ResourceType, ScramMechanism,
+};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -75,19 +77,55 @@ impl Cluster {
                 warn(format!("user {user} exists in this cluster, and keeps its password"));
                 continue;
             }
-            for credential in credentials {
-                let upsertion =
-                    stored_upsertion(user, credential).ok_or_else(|| format!("a credential of user {user} can't be read"))?;
-                let request = alter_users::Request { deletions: Vec::new(), upsertions: vec![upsertion] };
-                self.client
-                    .persist_async(async |client| {
-                        let results = client.ask_async(Target::Any, &request).await?.results;
-                        results.iter().try_for_each(|it| {
-                            Failure::check(it.error_code, it.error_message.as_ref(), || format!("user {user}"))
-                        })
-                    })
-                    .await?;
+            self.alter_user(user, credentials, []).await?;
+        }
+        Ok(())
+    }
+
+    /// Gives the cluster exactly these users, beside its `own` ones.
+    pub(crate) async fn replace_users(&mut self, users: &Users, own: &BTreeSet<String>) -> Result<()> {
+        let (present, known) = (self.client.users_async().await?, self.users().await?);
+        for user in
+            BTreeSet::from_iter(users.keys().chain(known.keys())).into_iter().filter(|it| users.get(*it) != known.get(*it))
+        {
+            let credentials = users.get(user).map_or(&[][..], Vec::as_slice);
+            if own.contains(user) {
+                warn(format!("user {user} is this cluster's own, and keeps its password"));
+                continue;
             }
+            let mechanisms = present.get(user).into_iter().flat_map(|all| all.keys().copied());
+            let gone =
+                Vec::from_iter(mechanisms.filter(|it| !credentials.iter().any(|credential| credential.starts_with(it.name()))));
+            self.alter_user(user, credentials, gone).await?;
+        }
+        Ok(())
+    }
+
+    /// A request may name a user only once.
+    async fn alter_user(
+        &mut self,
+        user: &str,
+        credentials: &[String],
+        gone: impl IntoIterator<Item = ScramMechanism>,
+    ) -> Result<()> {
+        let mut requests = Vec::new();
+        for credential in credentials {
+            let upsertion =
+                stored_upsertion(user, credential).ok_or_else(|| format!("a credential of user {user} can't be read"))?;
+            requests.push(alter_users::Request { deletions: Vec::new(), upsertions: vec![upsertion] });
+        }
+        let deletions =
+            gone.into_iter().map(|it| vec![alter_users::request::Deletions { name: user.into(), mechanism: it as i8 }]);
+        requests.extend(deletions.map(|deletions| alter_users::Request { deletions, upsertions: Vec::new() }));
+        for request in requests {
+            self.client
+                .persist_async(async |client| {
+                    let results = client.ask_async(Target::Any, &request).await?.results;
+                    results
+                        .iter()
+                        .try_for_each(|it| Failure::check(it.error_code, it.error_message.as_ref(), || format!("user {user}")))
+                })
+                .await?;
         }
         Ok(())
     }

@@ -79,10 +79,15 @@ impl Cluster {
 
     /// Ends the import of a partition with this end. Fails with INVALID_TXN_STATE if a transaction is open. Retries.
     pub(crate) async fn end_import(&mut self, at: &TopicPartition, end: Offset) -> Result<()> {
-        let records = BTreeMap::from([(at.clone(), vec![import_end(end)])]);
+        self.send_batch(at, import_end(end)).await.map(drop)
+    }
+
+    /// Returns the offset that the leader names. Retries, so an ordinary batch may arrive twice.
+    pub(crate) async fn send_batch(&mut self, at: &TopicPartition, batch: Bytes) -> Result<Offset> {
+        let records = BTreeMap::from([(at.clone(), vec![batch])]);
         self.retry(async |cluster| {
             let leader = cluster.leader(at).await?;
-            cluster.send(leader.broker, &records).await.into_values().try_for_each(|answer| answer.map(drop))
+            cluster.send(leader.broker, &records).await.remove(at).unwrap_or_else(|| Err(passing(at)))
         })
         .await
     }

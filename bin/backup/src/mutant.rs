@@ -1,6 +1,6 @@
 //! [`Mutant`]: deliberate bugs that the simulation must find. Without the feature `mutants`, no program can switch one on.
 
-/// A deliberate bug. All but the last are the logic of release 0.2.
+/// A deliberate bug. The first nine are the logic of release 0.2.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum Mutant {
@@ -24,6 +24,20 @@ pub enum Mutant {
     RevokedAclStays,
     /// `create` neither pauses commits nor looks for them.
     CutIgnoresCommits,
+    /// A standby's copiers import commit markers.
+    CommitsPassTheGate,
+    /// A standby makes a checkpoint although the source has compacted records of its cut.
+    CheckpointIgnoresGaps,
+    /// A checkpoint has offsets of groups from after its cut.
+    CheckpointHasLaterOffsets,
+    /// A standby keeps the ACLs that its source revokes.
+    StandbyKeepsAcls,
+    /// `promote` does not import the staged batches.
+    PromotionSkipsJournal,
+    /// `promote` leaves the groups where the last complete turn has put them.
+    PromotionKeepsOldOffsets,
+    /// `save` leaves out the transactions that the promotion has aborted.
+    AbortedRecordsAreNotSaved,
 }
 
 impl Mutant {

@@ -9,6 +9,7 @@
 //!
 //! With `id=`, the cluster gives the copy the id of its original, unless it has had that id. SQL queries go on only in such a copy.
 //! If Ottla had ACLs of its own when an adoption began, `acls=<their checksum>` stands before that word.
+//! In a standby, the word `standby` follows the addresses. The brokers compact such a copy.
 
 use crate::topics::Topic;
 use std::fmt;
@@ -16,7 +17,7 @@ use std::fmt;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Origin<'a> {
     Backup { backup: &'a str, original: &'a str, keeps_id: bool },
-    Adoption { original: &'a str, source: &'a str, own_acls: Option<&'a str>, keeps_id: bool },
+    Adoption { original: &'a str, source: &'a str, own_acls: Option<&'a str>, is_standby: bool, keeps_id: bool },
     Tiered { cluster: &'a str, topic: &'a str, generations: &'a str, id: &'a str },
 }
 
@@ -28,7 +29,13 @@ impl Origin<'_> {
             }
             ["adopt", original, source, ref rest @ ..] => {
                 let word = |name: &str| rest.iter().find_map(|word| word.strip_prefix(name));
-                Some(Origin::Adoption { original, source, own_acls: word("acls="), keeps_id: word("id=").is_some() })
+                Some(Origin::Adoption {
+                    original,
+                    source,
+                    own_acls: word("acls="),
+                    is_standby: word("standby").is_some(),
+                    keeps_id: word("id=").is_some(),
+                })
             }
             ["tiered", cluster, topic, generations, last] => {
                 last.strip_prefix("id=").map(|id| Origin::Tiered { cluster, topic, generations, id })
@@ -44,8 +51,8 @@ impl fmt::Display for Origin<'_> {
             Origin::Backup { backup, original, keeps_id } => {
                 write!(out, "backup {backup} {}={original}", if keeps_id { "id" } else { "of" })
             }
-            Origin::Adoption { original, source, own_acls, keeps_id } => {
-                write!(out, "adopt {original} {source}")?;
+            Origin::Adoption { original, source, own_acls, is_standby, keeps_id } => {
+                write!(out, "adopt {original} {source}{}", if is_standby { " standby" } else { "" })?;
                 own_acls.map_or(Ok(()), |checksum| write!(out, " acls={checksum}"))?;
                 if keeps_id { write!(out, " id={original}") } else { Ok(()) }
             }
@@ -72,6 +79,7 @@ mod tests {
             "backup 1-2 of=A",
             "adopt A h:1,i:2 id=A",
             "adopt A h:1",
+            "adopt A h:1 standby id=A",
             "adopt A h:1 acls=7f id=A",
             "tiered 0f t 4,17 id=A",
         ] {

@@ -6,7 +6,7 @@ use crate::mutant::Mutant;
 use crate::progress::warn;
 use crate::topics::{Pair, Settings, Topic};
 use ottla_client::{Failure, Resource, Retries, Target};
-use ottla_core::config::{IMPORT_SETTING, topic_setting};
+use ottla_core::config::{IMPORT_SETTING, LEADER_RACK, MIN_INSYNC_RACKS, topic_setting};
 use ottla_core::protocol::ErrorCode;
 use ottla_core::protocol::messages::describe_cluster::DescribeClusterRequest;
 use ottla_core::protocol::messages::{create_topics, describe_configs, incremental_alter_configs as alter};
@@ -36,7 +36,7 @@ impl Replication {
 pub(crate) fn portable(name: &str, value: &str) -> std::result::Result<String, String> {
     match topic_setting(name) {
         None => Err("Ottla has no such setting".to_owned()),
-        Some(_) if name == IMPORT_SETTING || name.ends_with(".throttled.replicas") => {
+        Some(_) if [IMPORT_SETTING, MIN_INSYNC_RACKS, LEADER_RACK].contains(&name) || name.ends_with(".throttled.replicas") => {
             Err("it belongs to its own cluster".to_owned())
         }
         // Kafka shows a small ratio as 1.0E-4.
@@ -88,10 +88,15 @@ fn change_of(Pair { original, copy }: &Pair, present: Option<&Topic>) -> Option<
 }
 
 impl Cluster {
+    /// Also those that are fenced.
+    pub(crate) async fn broker_count(&mut self) -> Result<usize> {
+        let all = DescribeClusterRequest { include_fenced_brokers: true, ..Default::default() };
+        Ok(self.client.persist_async(async |client| client.ask_async(Target::Any, &all).await).await?.brokers.len())
+    }
+
     /// Creates an empty copy of `source`, whose setting `ottla.import` is `origin`.
     pub(crate) async fn create_copy(&mut self, source: &Topic, origin: &str, replication: Replication) -> Result<Topic> {
-        let all = DescribeClusterRequest { include_fenced_brokers: true, ..Default::default() };
-        let brokers = self.client.persist_async(async |client| client.ask_async(Target::Any, &all).await).await?.brokers.len();
+        let brokers = self.broker_count().await?;
         if replication.replication_factor.is_none() && brokers < source.replicas {
             warn(format!("the cluster has only {brokers} broker(s), so some topics get fewer replicas than they had"));
         }

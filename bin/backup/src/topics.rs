@@ -4,8 +4,8 @@ use crate::cluster::{Cluster, passing};
 use crate::error::Result;
 use ottla_client::{Failure, Target, TopicPartition};
 use ottla_core::config::{IMPORT_SETTING, Source};
-use ottla_core::controller::is_internal_topic;
 use ottla_core::protocol::messages::metadata::MetadataRequest;
+use ottla_core::security::STANDBY_TOPIC;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -55,6 +55,11 @@ pub(crate) struct Selection {
     /// Leave out these topics. Write the names as for --topic.
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     pub exclude_topic: Vec<String>,
+}
+
+/// Whether a topic has meaning only in its own cluster.
+fn is_internal_topic(name: &str) -> bool {
+    ottla_core::controller::is_internal_topic(name) || name == STANDBY_TOPIC
 }
 
 fn matches(pattern: &str, name: &str) -> bool {

@@ -63,6 +63,12 @@ const TOPICS: &[Internal] = &[
         needs: COMPACTED,
     },
     Internal {
+        pattern: "_ottla-standby",
+        content: "the checkpoint of a standby cluster",
+        warning: "Without its records, `ottla adopt promote` and `ottla adopt save` can't run",
+        needs: KEEP_ALL,
+    },
+    Internal {
         pattern: "_ottla-sql-*-commands",
         content: "all streams, tables and queries of a SQL service",
         warning: "Without its records, they are all lost. DROP and TERMINATE remove single ones",
@@ -99,6 +105,12 @@ const GROUPS: &[Internal] = &[
         pattern: "_ottla-sql-*",
         content: "a copy of a SQL query's offsets",
         warning: "A move forward makes the query skip records, and other changes make its lag wrong. TERMINATE ends the query and deletes this group",
+        needs: &[],
+    },
+    Internal {
+        pattern: "_ottla-standby",
+        content: "the time of a standby's checkpoint",
+        warning: "Without it, no metric tells the lag of a standby that has stopped",
         needs: &[],
     },
     Internal {

@@ -205,9 +205,17 @@ impl Broker {
         found
     }
 
+    fn is_standby_copy(&self, partition: &Partition) -> bool {
+        let origin =
+            self.cluster().topic_by_id(partition.topic).and_then(|topic| topic.configs.get(crate::config::IMPORT_SETTING));
+        origin.is_some_and(|origin| origin.starts_with("adopt ") && origin.contains(" standby "))
+    }
+
     /// The entry that the leader of a compacted partition should propose now, if any.
     fn due_compaction(&self, partition: &Partition, raft: &RaftGroup, now_ms: i64) -> Option<Proposal> {
-        if raft.is_compacting() || partition.is_importing() || self.waits_for_copy(raft) {
+        // A standby's import lasts for months.
+        let is_paused = partition.is_importing() && !self.is_standby_copy(partition);
+        if raft.is_compacting() || is_paused || self.waits_for_copy(raft) {
             return None;
         }
         let (settings, log) = (partition.settings(), raft.log());

@@ -173,6 +173,17 @@ impl Acls {
         Ok(())
     }
 
+    /// Fails if a standby can't follow an ACL by itself.
+    pub(super) fn require_followed(&self, own: &BTreeSet<Acl>) -> Result<()> {
+        let further = self.further.difference(own).filter(|acl| self.stage.of_further(acl, true) == Verdict::Ask);
+        let missing = self.missing.iter().filter(|acl| is_portable(acl) && self.stage.of_missing(acl) == Verdict::Ask);
+        let open = some_of(further.chain(missing));
+        if open.is_empty() {
+            return Ok(());
+        }
+        Err(format!("these ACLs differ from the source's, and may apply to the standby's own topics; correct them with `ottla acl`: {open}").into())
+    }
+
     fn require_no_question(&self, survey: &Survey) -> Result<()> {
         // If all copies have new ids, an earlier adoption has had the old ones.
         let (checksum, is_first) = (self.checksum(), survey.followed.iter().any(|pair| pair.copy.id == pair.original.id));

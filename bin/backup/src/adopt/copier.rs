@@ -4,19 +4,22 @@
 //! any error, the copier forgets its place in that partition, and compares the copy's end with the source before it continues.
 
 use super::compare::Position;
+use super::standby::Gate;
 use super::survey::{Clusters, REMEDY, Survey};
 use crate::cluster::{Cluster, Leader, passing};
 use crate::error::{Error, Result};
 use crate::fetch::{Batch, Fetched};
 use crate::host::{self, say};
 use crate::limits::FETCH_BYTES_MAX;
-use crate::parallel::both;
+use crate::parallel::{both, locked};
 use crate::progress::warn;
-use ottla_client::TopicPartition;
+use ottla_client::{LATEST, TopicPartition};
 use ottla_core::ids::Offset;
 use ottla_core::protocol::ErrorCode;
 use ottla_core::record::ImportRun;
+use ottla_core::security::SCHEMAS_TOPIC;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
@@ -56,10 +59,16 @@ struct Cursor {
     copy_start: i64,
     /// The copy's end after the batches that are on their way.
     end: Offset,
+    /// Whether it waits for a standby's next checkpoint.
+    is_held: bool,
 }
 
 #[derive(Debug)]
 pub(super) struct Copier {
+    /// Only in a standby.
+    pub gate: Option<Arc<Mutex<Gate>>>,
+    /// Whether no record may come before its schema.
+    pub awaits_schemas: bool,
     pub clusters: Clusters,
     share: Share,
     cursors: BTreeMap<TopicPartition, Cursor>,
@@ -75,7 +84,18 @@ pub(super) struct Copier {
 impl Copier {
     pub(super) fn new(clusters: Clusters) -> Copier {
         let (share, cursors, failing, stopped, runs) = Default::default();
-        Copier { clusters, share, cursors, failing, stopped, runs, retry_at: host::now(), rounds: 0 }
+        Copier {
+            gate: None,
+            awaits_schemas: false,
+            clusters,
+            share,
+            cursors,
+            failing,
+            stopped,
+            runs,
+            retry_at: host::now(),
+            rounds: 0,
+        }
     }
 
     pub(super) fn assign(&mut self, share: &Share) {
@@ -93,7 +113,9 @@ impl Copier {
     /// Fetches from each of the source's brokers. Returns the bytes that it got.
     pub(super) async fn round(&mut self) -> u64 {
         self.find_places().await;
-        let brokers: BTreeSet<i32> = self.cursors.values().map(|cursor| cursor.leader.broker).collect();
+        self.pass_gate();
+        let brokers: BTreeSet<i32> =
+            self.cursors.values().filter(|cursor| !cursor.is_held).map(|cursor| cursor.leader.broker).collect();
         if brokers.is_empty() {
             host::sleep(RETRY_PAUSE / 5).await;
         }
@@ -110,6 +132,29 @@ impl Copier {
             }
         }
         total
+    }
+
+    /// Goes on after the batches that a checkpoint has imported.
+    fn pass_gate(&mut self) {
+        let Some(gate) = self.gate.as_deref().map(locked) else { return };
+        for (at, cursor) in self.cursors.iter_mut().filter(|(at, cursor)| cursor.is_held && !gate.held.contains(at)) {
+            (cursor.is_held, cursor.end) =
+                (false, gate.extents.get(at).map_or(cursor.end, |extent| cursor.end.max(Offset(extent.end))));
+        }
+    }
+
+    /// Whether the copy has all schemas that the source has now. After a promotion, another schema would get the id of a missing one.
+    async fn has_schemas(&mut self) -> bool {
+        let schemas = [TopicPartition::new(&SCHEMAS_TOPIC.into(), 0)];
+        let has = match self.clusters.source.offsets(&schemas, LATEST).await {
+            Ok(wanted) => self.clusters.target.offsets(&schemas, LATEST).await.is_ok_and(|copied| copied >= wanted),
+            Err(error) => error.is(ErrorCode::UnknownTopicOrPartition),
+        };
+        if !has {
+            self.clusters.forget_leaders();
+            host::sleep(RETRY_PAUSE / 5).await;
+        }
+        has
     }
 
     async fn find_places(&mut self) {
@@ -142,6 +187,7 @@ impl Copier {
         }
         let mut end = Offset(copy.end);
         if original.start > copy.end {
+            self.gate.iter().for_each(|gate| locked(gate).gaps.extend([at.clone()]));
             // The start may lie inside a batch, which comes whole.
             let first = if original.is_empty() {
                 original.start
@@ -150,12 +196,12 @@ impl Copier {
             };
             end = skip_deleted(&mut self.clusters.target, at, end, Offset(first.min(original.start))).await?;
         }
-        self.cursors.insert(at.clone(), Cursor { leader, start: original.start, copy_start: copy.start, end });
+        self.cursors.insert(at.clone(), Cursor { leader, start: original.start, copy_start: copy.start, end, is_held: false });
         Ok(())
     }
 
     async fn step(&mut self, broker: i32) -> u64 {
-        let led = self.cursors.iter().filter(|(_, cursor)| cursor.leader.broker == broker);
+        let led = self.cursors.iter().filter(|(_, cursor)| cursor.leader.broker == broker && !cursor.is_held);
         let mut asked: Vec<_> = led.map(|(at, cursor)| (at.clone(), cursor.end.0.max(cursor.start), cursor.leader)).collect();
         // A broker fills its response from the first partition on.
         let first = self.rounds.checked_rem(asked.len()).unwrap_or(0);
@@ -165,7 +211,11 @@ impl Copier {
             both(async || target.import_all(&mut runs).await, async || fetch_originals(source, &asked).await).await;
         self.failing.retain(|at, _| failures.contains_key(at) || !runs.contains_key(at));
         failures.iter().for_each(|(at, error)| self.fail(at, error));
-        let answers = answers.unwrap_or_else(|error| asked.into_iter().map(|(at, ..)| (at, Err(error.clone()))).collect());
+        let mut answers = answers.unwrap_or_else(|error| asked.into_iter().map(|(at, ..)| (at, Err(error.clone()))).collect());
+        let has_batches = answers.values().flatten().any(|fetched| !fetched.batches.is_empty());
+        if self.awaits_schemas && has_batches && !self.has_schemas().await {
+            answers.retain(|at, _| at.topic == SCHEMAS_TOPIC);
+        }
         let mut bytes = 0;
         for (at, answer) in answers {
             match self.take(&at, answer).await {
@@ -181,8 +231,12 @@ impl Copier {
         let mut fetched = answer?;
         let Some(cursor) = self.cursors.get_mut(at) else { return Ok(0) };
         cursor.start = cursor.start.max(fetched.log_start);
-        if cursor.copy_start < cursor.start && cursor.start <= cursor.end.0 {
-            cursor.copy_start = self.clusters.target.delete_before(at, cursor.start).await?;
+        let mut start = cursor.start;
+        if let Some(mut gate) = self.gate.as_deref().map(locked) {
+            (start, cursor.is_held) = (start.min(gate.start_max(at)), gate.holds(at, cursor.end.0, &mut fetched.batches));
+        }
+        if cursor.copy_start < start && start <= cursor.end.0 {
+            cursor.copy_start = self.clusters.target.delete_before(at, start).await?;
         }
         if let Some(number) = fetched.batches.iter().position(Batch::is_stand_in).filter(|_| self.share[at].is_tiered) {
             // The copy shows its open transactions only when it has all batches before the stand-in.
@@ -223,7 +277,7 @@ impl Copier {
 }
 
 /// Fetches, and then makes sure that the names still stand for the same topics.
-async fn fetch_originals(
+pub(super) async fn fetch_originals(
     source: &mut Cluster,
     asked: &[(TopicPartition, i64, Leader)],
 ) -> Result<BTreeMap<TopicPartition, Result<Fetched>>> {
@@ -241,7 +295,7 @@ async fn fetch_originals(
 
 /// Moves a copy's end over records that the source has deleted. The markers of its open transactions may have been among them,
 /// so it aborts these. That hides only records before the new start. If the markers don't fit, `finish` reports a transaction that stays open.
-async fn skip_deleted(target: &mut Cluster, at: &TopicPartition, end: Offset, next: Offset) -> Result<Offset> {
+pub(super) async fn skip_deleted(target: &mut Cluster, at: &TopicPartition, end: Offset, next: Offset) -> Result<Offset> {
     let mut run =
         Some(target.abort_markers(at, end).await?).filter(|run| run.end() <= next).unwrap_or_else(|| ImportRun::new(end));
     run.skip_to(next)?;

@@ -4,22 +4,27 @@
 use super::acls::AclChoice;
 use super::copier::{Copier, Share, shares};
 use super::offsets::{active_groups, marked, opened, remove_gone, restore_final, unmark};
+use super::standby::Journal;
 use super::survey::{Clusters, NOTHING_ADOPTED, Options, REMEDY, Survey, ids, or_nothing, origin};
-use crate::cluster::{Cluster, Extents};
+use crate::cluster::{Cluster, Extents, Offsets};
 use crate::error::{Result, some_of};
 use crate::foreign::Findings;
 use crate::groups::{ActiveGroups, Groups, Pending, keep_topics};
 use crate::host::{self, say};
 use crate::mutant::Mutant;
+use crate::parallel::Threads;
 use crate::progress::{Progress, warn};
-use crate::topics::{Pair, Topic};
+use crate::topics::{Pair, Selection, Topic};
 use ottla_client::{LATEST, Resource, TopicPartition};
 use ottla_core::api::backup::COMPARE_ALL_SETTING;
 use ottla_core::coordinator::group::adopted::FINISH_CLIENT_ID;
 use ottla_core::ids::Offset;
 use ottla_core::protocol::ErrorCode;
+use ottla_tools::cli::Reach;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+
+const GROWING: &str = "the copies still grow; stop `ottla adopt` first";
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Finish {
@@ -107,9 +112,23 @@ impl Finish {
         settled
             .await
             .map_err(|error| format!("the topics are open, but may lack the newest records, offsets or ACLs: {error}"))?;
+        self.retire_standby().await?;
         let moved = groups.keys().filter(|id| !ignored.contains(id)).count();
         say!("{} topics and {moved} groups have moved. Start the clients with Ottla's address.", survey.followed.len());
         Ok(())
+    }
+
+    /// A standby ends with its last copy.
+    async fn retire_standby(&self) -> Result<()> {
+        let reach = &self.options.reach;
+        let retired = async {
+            let is_over = Journal::find(reach).await?.is_some()
+                && Cluster::target(reach).topics(&Selection::default()).await?.values().all(|it| origin(it).is_none());
+            if is_over { Journal::retire(reach).await } else { Ok(()) }
+        };
+        Ok(retired
+            .await
+            .map_err(|error| format!("the topics are open, but the cluster may still report the lag of a standby: {error}"))?)
     }
 
     /// Gives each copy the partitions and settings of its original.
@@ -218,23 +237,9 @@ impl Finish {
         }
         self.acls.require_decided(&mut Cluster::target(&self.options.reach), copies.keys().cloned().collect()).await?;
         let target = || Cluster::with_copies(&self.options.reach, copies.values());
-        let partitions: Vec<_> = copies.values().flat_map(Topic::partitions).collect();
-        let ends = async || target().retry(async |target| target.offsets(&partitions, LATEST).await).await;
-        let before = ends().await?;
-        host::sleep(Duration::from_millis(self.quiet_ms.into())).await;
-        // A batch after the end of an import begins it again, and the leader would cut that import off at any offset.
-        let growing = "the copies still grow; stop `ottla adopt` first";
-        if ends().await? != before {
-            return Err(growing.into());
-        }
-        let ended = self
-            .options
-            .threads
-            .map(&partitions, target, async |target, at| target.abort_and_end_import(at, Offset(before[at])).await)
-            .await?;
-        if !ends().await?.into_values().map(Offset).eq(ended) {
-            return Err(growing.into());
-        }
+        let all = Vec::from_iter(copies.values());
+        let ends = await_rest(&self.options.reach, &all, Duration::from_millis(self.quiet_ms.into())).await?;
+        end_at(&self.options.reach, self.options.threads, &all, &ends).await?;
         for id in unmark(&mut target(), |topic| copies.contains_key(topic)).await? {
             warn(format!("group {id} is in use in Ottla, so its offsets lack the metadata of the source"));
         }
@@ -242,13 +247,34 @@ impl Finish {
         if !active.is_empty() {
             warn(format!("these groups are in use in Ottla, and have taken no offsets of the source meanwhile: {active}"));
         }
-        target().open_as_they_are(&Vec::from_iter(copies.values())).await?;
+        target().open_as_they_are(&all).await?;
+        self.retire_standby().await?;
         warn(
             "without the source, no ACLs are compared, and quotas and most settings of groups stay behind; check them".to_owned(),
         );
         say!("{} topics are open for producers.", copies.len());
         Ok(())
     }
+}
+
+async fn ends_of(reach: &Reach, copies: &[&Topic]) -> Result<Offsets> {
+    let partitions = Vec::from_iter(copies.iter().flat_map(|copy| copy.partitions()));
+    Cluster::with_copies(reach, copies.iter().copied()).retry(async |it| it.offsets(&partitions, LATEST).await).await
+}
+
+/// Returns the ends of the copies. A batch after the end of an import would begin it again, and be cut off at any offset.
+pub(super) async fn await_rest(reach: &Reach, copies: &[&Topic], quiet: Duration) -> Result<Offsets> {
+    let before = ends_of(reach, copies).await?;
+    host::sleep(quiet).await;
+    if ends_of(reach, copies).await? == before { Ok(before) } else { Err(GROWING.into()) }
+}
+
+/// Ends the imports, and aborts their open transactions.
+pub(super) async fn end_at(reach: &Reach, threads: Threads, copies: &[&Topic], ends: &Offsets) -> Result<()> {
+    let (partitions, target) = (Vec::from_iter(ends.keys().cloned()), || Cluster::with_copies(reach, copies.iter().copied()));
+    let ended =
+        threads.map(&partitions, target, async |target, at| target.abort_and_end_import(at, Offset(ends[at])).await).await?;
+    if ends_of(reach, copies).await?.into_values().map(Offset).eq(ended) { Ok(()) } else { Err(GROWING.into()) }
 }
 
 /// The source's findings of foreign batches. Fails if it may still serve one. Kafka has none.
@@ -265,14 +291,14 @@ pub(super) async fn require_no_doubt(source: &mut Cluster, survey: &Survey) -> R
     }
 }
 
-async fn require_rest(source: &mut Cluster, before: &Extents) -> Result<()> {
+pub(super) async fn require_rest(source: &mut Cluster, before: &Extents) -> Result<()> {
     let partitions: Vec<_> = before.keys().cloned().collect();
     let ends = source.retry(async |source| source.offsets(&partitions, LATEST).await).await?;
     let grown = some_of(partitions.iter().filter(|at| ends[*at] != before[*at].end));
     if grown.is_empty() { Ok(()) } else { Err(format!("the source still grows in {grown}; stop its producers").into()) }
 }
 
-async fn require_no_transaction(source: &mut Cluster, extents: &Extents) -> Result<()> {
+pub(super) async fn require_no_transaction(source: &mut Cluster, extents: &Extents) -> Result<()> {
     let mut led = BTreeMap::<i32, Vec<_>>::new();
     for (at, extent) in extents {
         let leader = source.leader(at).await?;

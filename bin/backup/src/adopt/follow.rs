@@ -3,6 +3,7 @@
 
 use super::acls::{AclChoice, own_at_first};
 use super::copier::{Copier, Share, shares};
+use super::standby::{Journal, Standby};
 use super::survey::{Clusters, Options, REMEDY, Survey, ids, origin};
 use crate::cluster::{Cluster, Offsets};
 use crate::error::{Result, some_of};
@@ -12,7 +13,7 @@ use crate::progress::{size, warn};
 use crate::target::Replication;
 use crate::topics::{Pair, Topic};
 use ottla_client::LATEST;
-use ottla_core::security::Acl;
+use ottla_core::security::{Acl, SCHEMAS_TOPIC};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -37,9 +38,12 @@ struct Follower<'a> {
     /// The ids of originals whose copies got a new id, and were deleted for a SQL query.
     renamed: Mutex<BTreeSet<String>>,
     last_line: String,
+    standby: Option<Standby<'a>>,
+    /// A time before the last survey.
+    surveyed_ms: i64,
 }
 
-pub(super) async fn run(options: &Options, replication: Replication) -> Result<()> {
+pub(super) async fn run(options: &Options, replication: Replication, is_standby: bool) -> Result<()> {
     let (acls, own_acls, unconfirmed, followed, renamed, last_line) = Default::default();
     let mut follower = Follower {
         options,
@@ -51,12 +55,16 @@ pub(super) async fn run(options: &Options, replication: Replication) -> Result<(
         followed,
         renamed,
         last_line,
+        standby: None,
+        surveyed_ms: host::unix_ms(),
     };
-    let survey = follower.begin().await?;
+    let survey = follower.begin(is_standby).await?;
+    let gate = follower.standby.as_ref().map(|standby| standby.gate.clone());
     let shared: Vec<Mutex<Share>> = (0..options.threads.count()).map(|_| Mutex::default()).collect();
     let (is_over, bytes) = (AtomicBool::new(false), AtomicU64::new(0));
     let copy = async |(): &mut (), share: &Mutex<Share>| {
         let mut copier = Copier::new(options.clusters());
+        (copier.gate, copier.awaits_schemas) = (gate.clone(), is_standby && options.selection.has(SCHEMAS_TOPIC));
         while !is_over.load(Ordering::Relaxed) {
             copier.assign(&locked(share));
             bytes.fetch_add(copier.round().await, Ordering::Relaxed);
@@ -70,6 +78,10 @@ pub(super) async fn run(options: &Options, replication: Replication) -> Result<(
     };
     let (last, copied) = both(follow, async || options.threads.map(&shared, || (), copy).await).await;
     copied?;
+    if let Some(standby) = follower.standby.take() {
+        say!("This cluster is no standby any more.");
+        return standby.end().await;
+    }
     let replaced = last.taken.iter().filter(|it| follower.followed.contains_key(&it.name) && !follower.is_own(&last, &it.name));
     let replaced = some_of(replaced.map(|topic| &topic.name));
     if !replaced.is_empty() {
@@ -81,8 +93,11 @@ pub(super) async fn run(options: &Options, replication: Replication) -> Result<(
 
 impl Follower<'_> {
     /// The first survey. An error here is probably a mistake in the command, so it ends the run.
-    async fn begin(&mut self) -> Result<Survey> {
+    async fn begin(&mut self, is_standby: bool) -> Result<Survey> {
         self.clusters.target.require_super_user().await?;
+        if !is_standby && Journal::standing(&self.options.reach).await?.is_some() {
+            return Err("this cluster is a standby; add --standby".into());
+        }
         let survey = self.clusters.survey(&self.options.selection).await?;
         self.clusters.require_level(&survey).await?;
         self.clusters.require_no_reader(&survey).await?;
@@ -91,6 +106,11 @@ impl Follower<'_> {
         }
         let taken = some_of(survey.taken.iter().map(|topic| &topic.name));
         match (survey.new.is_empty() && survey.followed.is_empty() && survey.stopped.is_empty(), taken.is_empty()) {
+            _ if is_standby => {
+                let standby = Standby::begin(self.options, &mut self.clusters, &survey).await?;
+                self.standby.insert(standby).resume(&mut self.clusters).await?;
+                say!("Following {} as its standby.", self.options.from.join(","));
+            }
             (true, true) => return Err("the source shows no topic to adopt".into()),
             (true, false) => return Err(format!("Ottla has all these topics already: {taken}").into()),
             (false, _) => {
@@ -108,17 +128,32 @@ impl Follower<'_> {
     async fn follow(&mut self, mut survey: Survey, shared: &[Mutex<Share>], bytes: &AtomicU64) -> Survey {
         let or_warn =
             |what: &str, outcome: Result<()>| outcome.unwrap_or_else(|error| warn(format!("{what} have to wait: {error}")));
-        while !self.is_finished(&survey) {
+        while !self.is_finished(&survey) && !self.standby.as_ref().is_some_and(|standby| standby.is_promoted) {
             let began = host::now();
-            or_warn("the topics", self.copy_topics(&mut survey).await);
+            let aligned = self.copy_topics(&mut survey).await;
+            or_warn("the topics", aligned.clone().map(drop));
             // The ACLs must protect the first record of a new copy.
-            let protected = self.clusters.copy_acls(&survey, &mut self.acls, AclChoice::default()).await;
+            let protected = match &mut self.standby {
+                Some(standby) => standby.prepare(&mut self.clusters, &survey).await,
+                None => self.clusters.copy_acls(&survey, &mut self.acls, AclChoice::default()).await,
+            };
+            let is_ready = protected.is_ok() && aligned.unwrap_or(false);
             if protected.is_ok() {
                 shared.iter().zip(shares(&survey, shared.len())).for_each(|(shared, share)| *locked(shared) = share);
             }
             or_warn("the ACLs and the records of new partitions", protected);
-            or_warn("the offsets of groups", self.copy_offsets(&survey, bytes).await);
-            host::sleep((4 * host::since(began)).clamp(REST_MIN, REST_MAX)).await;
+            let rest = match &mut self.standby {
+                Some(standby) if is_ready => {
+                    or_warn("checkpoints", standby.turn(&mut self.clusters, &survey, self.surveyed_ms).await);
+                    standby.rest
+                }
+                Some(_) => REST_MIN,
+                None => {
+                    or_warn("the offsets of groups", self.copy_offsets(&survey, bytes).await);
+                    REST_MIN.max(4 * host::since(began))
+                }
+            };
+            host::sleep(rest.min(REST_MAX)).await;
             survey = self.next_survey().await;
         }
         survey
@@ -126,6 +161,7 @@ impl Follower<'_> {
 
     async fn next_survey(&mut self) -> Survey {
         loop {
+            self.surveyed_ms = host::unix_ms();
             // The source may be switched off right after the finish, so Ottla alone has to show that.
             let copies = self.clusters.target.topics(&self.options.selection).await.unwrap_or_default();
             let is_open = copies.values().all(|copy| origin(copy).is_none());
@@ -155,16 +191,17 @@ impl Follower<'_> {
     /// Creates the copies of the new topics, and returns those that it has got.
     async fn create_copies(&mut self, survey: &Survey) -> Result<Vec<Pair>> {
         let (options, replication, queries) = (self.options, self.replication, self.clusters.target.queries().await?);
+        let (own_acls, is_standby, renamed) = (self.own_acls.as_deref(), self.standby.is_some(), &self.renamed);
         let try_create = async |target: &mut Cluster, original: &Topic| -> Result<Topic> {
-            let id = Some(original.id.as_str()).filter(|id| !locked(&self.renamed).contains(*id));
+            let id = Some(original.id.as_str()).filter(|id| !locked(renamed).contains(*id));
             queries.check(&original.name, id, &original.id)?;
-            let origin = options.origin_of(original, self.own_acls.as_deref());
+            let origin = options.origin_of(original, own_acls, is_standby);
             let copy =
                 target.during(survey.copies().next(), async |it| it.create_copy(original, &origin, replication).await).await?;
             queries
                 .check_new(target, &copy, &original.id)
                 .await
-                .inspect_err(|_| locked(&self.renamed).extend([original.id.clone()]))?;
+                .inspect_err(|_| locked(renamed).extend([original.id.clone()]))?;
             Ok(copy)
         };
         let create = async |target: &mut Cluster, original: &Topic| {
@@ -188,7 +225,9 @@ impl Follower<'_> {
         Ok(false)
     }
 
-    async fn copy_topics(&mut self, survey: &mut Survey) -> Result<()> {
+    /// Returns whether all copies have the settings of their originals.
+    async fn copy_topics(&mut self, survey: &mut Survey) -> Result<bool> {
+        let mut are_aligned = true;
         survey.followed.iter().for_each(|pair| _ = self.unconfirmed.remove(&pair.original.id));
         self.unconfirmed.extend(survey.new.iter().map(|original| original.id.clone()));
         if !survey.new.is_empty() {
@@ -198,11 +237,13 @@ impl Follower<'_> {
         survey.followed.sort_by(|one, other| one.copy.name.cmp(&other.copy.name));
         for Pair { original, copy } in &survey.followed {
             self.followed.insert(copy.name.clone(), copy.id.clone());
-            self.clusters
+            are_aligned &= self
+                .clusters
                 .target
                 .align(original, copy)
                 .await
-                .unwrap_or_else(|error| warn(format!("a copy differs from its original: {error}")));
+                .inspect_err(|error| warn(format!("a copy differs from its original: {error}")))
+                .is_ok();
         }
         for (name, why) in &survey.stopped {
             if !self.unconfirmed.is_empty() && self.undo_creation(name).await? {
@@ -216,7 +257,7 @@ impl Follower<'_> {
             let remedy = if survey.has_moved(topic) { "" } else { "; to adopt it, delete it in Ottla" };
             warn(format!("Ottla has a topic {} already, so the command leaves it out{remedy}", topic.name));
         }
-        Ok(())
+        Ok(are_aligned)
     }
 
     /// Prints the lag if it is news, and returns the ends of the copies.
@@ -237,7 +278,7 @@ impl Follower<'_> {
 
     async fn copy_offsets(&mut self, survey: &Survey, bytes: &AtomicU64) -> Result<()> {
         let ends = self.report(survey, bytes).await?;
-        for id in super::offsets::follow(&mut self.clusters, self.options, survey, &ends).await? {
+        for id in super::offsets::follow(&mut self.clusters, self.options, survey, &ends, None).await? {
             warn(format!("group {id} is in use in Ottla, so it does not get the offsets of the source"));
         }
         Ok(())

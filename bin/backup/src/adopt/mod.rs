@@ -11,6 +11,7 @@ mod dry_run;
 mod finish;
 mod follow;
 mod offsets;
+mod standby;
 mod status;
 mod survey;
 mod unmarked;
@@ -45,6 +46,9 @@ pub struct Adopt {
     /// Change nothing. List the topics that would come along, and all that can't.
     #[arg(long)]
     dry_run: bool,
+    /// Keep this cluster ready for `ottla adopt promote`, with whole transactions. An Ottla's users come along too.
+    #[arg(long)]
+    standby: bool,
     #[command(flatten)]
     replication: Replication,
     #[command(flatten)]
@@ -68,6 +72,13 @@ enum Command {
     /// Copy the rest, and open the topics for producers. Stop the source's clients first.
     #[command(after_help = "Example:\n  ottla adopt finish")]
     Finish(finish::Finish),
+    /// Open the topics of a standby whose source is lost, and say what it lacks.
+    #[command(after_help = "Example:\n  ottla adopt promote")]
+    Promote(standby::Promote),
+    /// After a promotion, write the records that only the old site has to files. --from names the promoted cluster, and
+    /// --bootstrap-server the old site.
+    #[command(after_help = "Example:\n  ottla adopt save --from localhost:19092 --to lost-records")]
+    Save(standby::Save),
 }
 
 impl Adopt {
@@ -87,10 +98,15 @@ impl Adopt {
         match self.command {
             None if self.options.from.is_empty() => Err("name the Kafka cluster with --from HOST:PORT".into()),
             None if self.dry_run => dry_run::run(&self.options, &self.print).await,
-            None => follow::run(&self.options, self.replication).await,
-            Some(Command::Status { options, print }) => status::show(&options.with_source().await?, &print).await,
+            None => follow::run(&self.options, self.replication, self.standby).await,
+            Some(Command::Status { options, print }) => {
+                standby::tell_lag(&options).await?;
+                status::show(&options.with_source().await?, &print).await
+            }
             Some(Command::Verify(options)) => status::verify(&options.with_source().await?).await,
             Some(Command::Finish(command)) => command.run().await,
+            Some(Command::Promote(command)) => command.run().await,
+            Some(Command::Save(command)) => command.run().await,
         }
     }
 }

@@ -38,11 +38,19 @@ pub(super) async fn unmark(target: &mut Cluster, is_chosen: impl Fn(&str) -> boo
 }
 
 /// One turn of `ottla adopt`. An offset beyond the end of a copy becomes that end. Returns the groups that are in use.
-pub(super) async fn follow(clusters: &mut Clusters, options: &Options, survey: &Survey, ends: &Offsets) -> Result<Vec<String>> {
+pub(super) async fn follow(
+    clusters: &mut Clusters,
+    options: &Options,
+    survey: &Survey,
+    ends: &Offsets,
+    of_checkpoint: Option<&Groups>,
+) -> Result<Vec<String>> {
     // In this order, an offset that another command copies meanwhile does not look as if the source had gone back.
-    let (present, mut groups) = clusters
-        .retry(async |it| Ok((it.target.groups(Pending::Ignore).await?, it.source.groups(Pending::Ignore).await?)))
-        .await?;
+    let present = clusters.target.retry(async |it| it.groups(Pending::Ignore).await).await?;
+    let mut groups = match of_checkpoint {
+        Some(groups) => groups.clone(),
+        None => clusters.source.retry(async |it| it.groups(Pending::Ignore).await).await?,
+    };
     hide_aborted_records(clusters, survey).await?;
     let mut gone = lacking(&present, &groups, survey);
     keep_offsets(&mut gone, |_, _, (_, metadata)| metadata.starts_with(MARK));

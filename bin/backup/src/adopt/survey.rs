@@ -15,6 +15,7 @@ use std::path::Path;
 
 pub(super) const NOTHING_ADOPTED: &str =
     "no such topic is being adopted: `ottla adopt --from HOST:PORT` has not begun, or is finished";
+pub(super) const DELETED: &str = "the source has deleted the topic";
 pub(super) const REMEDY: &str =
     "delete the topic in Ottla to copy it again, or keep the copy with `ottla adopt finish --without-source --topic NAME`";
 
@@ -88,9 +89,9 @@ impl Options {
     }
 
     /// The setting `ottla.import` for a copy of this topic.
-    pub(super) fn origin_of(&self, original: &Topic, own_acls: Option<&str>) -> String {
+    pub(super) fn origin_of(&self, original: &Topic, own_acls: Option<&str>, is_standby: bool) -> String {
         let keeps_id = !Mutant::CopyGetsNewId.is_on();
-        Origin::Adoption { original: &original.id, source: &self.from.join(","), own_acls, keeps_id }.to_string()
+        Origin::Adoption { original: &original.id, source: &self.from.join(","), own_acls, is_standby, keeps_id }.to_string()
     }
 
     /// Takes the source's address from the copies, unless the user has named it.
@@ -128,7 +129,7 @@ impl Clusters {
             }
         }
         let orphans = copies.into_iter().filter(|(_, copy)| origin(copy).is_some());
-        survey.stopped.extend(orphans.map(|(name, _)| (name, "the source has deleted the topic")));
+        survey.stopped.extend(orphans.map(|(name, _)| (name, DELETED)));
         Ok(survey)
     }
 

@@ -21,9 +21,8 @@ impl Clusters {
         end: Offset,
         batches: Vec<Batch>,
     ) -> Result<Option<ImportRun>> {
-        let span = batches.last().map_or(0, |last| last.header.offset_end().0 - end.0);
-        let is_dense = batches.iter().map(|batch| i64::from(batch.header.record_count)).sum::<i64>() >= span;
-        let mut unmarked = if is_dense { Vec::new() } else { self.without_records(at, end).await? };
+        let mut unmarked =
+            if super::standby::is_dense(end.0, &batches) { Vec::new() } else { self.without_records(at, end).await? };
         let mut run = ImportRun::new(end);
         for Batch { header, bytes } in batches {
             let free_end = if header.record_count == 0 { header.offset_end() } else { header.base_offset };

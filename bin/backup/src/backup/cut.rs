@@ -3,6 +3,8 @@
 //! The brokers pause commits. The command waits until the decided ones have all their markers, and asks for the groups' offsets and
 //! then for the ends. A pause may end early, so it proves nothing. The proof is that `__transaction_state` has no new commit, and that
 //! no leader has changed. A restore aborts the transactions that are open at the cut.
+//!
+//! Kafka can't pause commits, and lists a decided one late. So there, a cut needs a moment in which no commit begins or ends.
 
 use crate::cluster::{Cluster, Extents, Leader, Offsets, extents, passing};
 use crate::error::Result;
@@ -16,6 +18,8 @@ use ottla_core::controller::{TRANSACTION_STATE, is_internal_topic};
 use ottla_core::coordinator::CoordinatorRecord;
 use ottla_core::coordinator::transaction::{State, decode_record};
 use ottla_core::limits::COMMIT_PAUSE_MS_MAX;
+use ottla_core::protocol::ErrorCode;
+use ottla_core::protocol::messages::describe_transactions::DescribeTransactionsRequest;
 use ottla_core::protocol::messages::list_transactions::ListTransactionsRequest;
 use ottla_core::record::each_record;
 use ottla_core::security::SCHEMAS_TOPIC;
@@ -25,18 +29,26 @@ use std::time::Duration;
 const MARKERS_POLL: Duration = Duration::from_millis(2);
 
 #[derive(Debug)]
-pub(super) struct Cut {
+pub(crate) struct Cut {
     pub extents: Extents,
     pub groups: Groups,
     pub time_ms: i64,
     /// The leaders and the ends of `__transaction_state` from before the cut, and those ends after it.
     leaders: BTreeMap<TopicPartition, Leader>,
     decisions: Extents,
+    is_of_ottla: bool,
+    /// How long commits have had to wait.
+    pub pause: Duration,
 }
 
 impl Cut {
     /// Tries once. The cut is valid only after [`Cut::check_commits`] and [`Cut::check_leaders`].
-    pub(super) async fn take(cluster: &mut Cluster, topics: &[Topic]) -> Result<Cut> {
+    pub(crate) async fn take(cluster: &mut Cluster, topics: &[Topic]) -> Result<Cut> {
+        Cut::take_from(cluster, topics, true).await
+    }
+
+    /// The same for Ottla or Kafka.
+    pub(crate) async fn take_from(cluster: &mut Cluster, topics: &[Topic], is_of_ottla: bool) -> Result<Cut> {
         let mut leaders = leaders(cluster, topics).await?;
         let is_same = |topic: &Topic| {
             let own =
@@ -56,30 +68,35 @@ impl Cut {
         let starts = cluster.offsets(&partitions, EARLIEST).await?;
         // A broker holds the offsets of a share group back while it looks for a leader, which would use up the pause.
         let shares = if cluster.away.is_empty() { None } else { Some(cluster.groups(Pending::Ignore).await?) };
+        let (paused, began) = (if is_of_ottla { coordinators.clone() } else { BTreeSet::new() }, host::now());
         let cut = async {
-            pause(cluster, &coordinators, COMMIT_PAUSE_MS_MAX).await?;
+            pause(cluster, &paused, COMMIT_PAUSE_MS_MAX).await?;
             let before: Offsets = cluster.offsets(&logs, LATEST).await?;
             for broker in &coordinators {
                 await_markers(cluster, *broker).await?;
             }
             // With the ends first, a group could be past records that the backup lacks.
             let groups = cluster.groups_beside(Pending::Ignore, shares.as_ref()).await?;
-            pause(cluster, &coordinators, COMMIT_PAUSE_MS_MAX).await?;
+            pause(cluster, &paused, COMMIT_PAUSE_MS_MAX).await?;
             let mut ends = cluster.offsets(&partitions, LATEST).await?;
             // The schemas come last, so that the backup has the schema of each record.
             let schemas: Vec<_> = partitions.iter().filter(|at| at.topic == SCHEMAS_TOPIC).cloned().collect();
             ends.extend(cluster.offsets(&schemas, LATEST).await?);
+            for broker in coordinators.difference(&paused) {
+                await_markers(cluster, *broker).await?;
+            }
             let decisions = extents(before, &cluster.offsets(&logs, LATEST).await?);
-            Ok(Cut { extents: extents(starts, &ends), groups, time_ms: host::unix_ms(), leaders, decisions })
+            let pause = if paused.is_empty() { Duration::ZERO } else { host::since(began) };
+            Ok(Cut { extents: extents(starts, &ends), groups, time_ms: host::unix_ms(), leaders, decisions, is_of_ottla, pause })
         };
         let cut = cut.await;
         // The pause also ends by itself.
-        let _ = pause(cluster, &coordinators, 0).await;
+        let _ = pause(cluster, &paused, 0).await;
         cut
     }
 
     /// Fails if a coordinator may have decided a commit while the command took the cut.
-    pub(super) async fn check_commits(&self, cluster: &mut Cluster) -> Result<()> {
+    pub(crate) async fn check_commits(&self, cluster: &mut Cluster) -> Result<()> {
         for (at, offsets) in &self.decisions {
             let (mut harmless, mut batches) = (0, cluster.batches(at, offsets.clone()));
             while let Some(batch) = batches.next().await? {
@@ -89,7 +106,9 @@ impl Cut {
                         value: record.value.map(<[u8]>::to_vec),
                     };
                     let state = decode_record(&record).map(|(_, transaction)| transaction.map(|it| it.state));
-                    harmless += i64::from(state.is_some_and(|state| state != Some(State::PrepareCommit)));
+                    harmless += i64::from(state.is_some_and(|state| {
+                        state != Some(State::PrepareCommit) && (self.is_of_ottla || state != Some(State::CompleteCommit))
+                    }));
                     true
                 });
             }
@@ -102,10 +121,24 @@ impl Cut {
     }
 
     /// Fails if a former leader may have answered for the cut.
-    pub(super) async fn check_leaders(&self, cluster: &mut Cluster, topics: &[Topic]) -> Result<()> {
+    pub(crate) async fn check_leaders(&self, cluster: &mut Cluster, topics: &[Topic]) -> Result<()> {
         let mut leaders = leaders(cluster, topics).await?;
         leaders.retain(|at, _| !cluster.away.contains(at));
         if leaders == self.leaders { Ok(()) } else { Err("a partition got a new leader".into()) }
+    }
+}
+
+impl Cluster {
+    /// Fails if Kafka would hide transactions from this user, so that a cut would only seem valid.
+    pub(crate) async fn require_all_transactions(&mut self) -> Result<()> {
+        let request = DescribeTransactionsRequest { transactional_ids: vec![format!("{:x}", host::random()?).into()] };
+        let ids = self.client.ask_async(Target::Any, &request).await?.transaction_states.into_iter().map(|it| it.error_code);
+        let topics = self.client.metadata_async(Some(&[TRANSACTION_STATE])).await?.topics.into_iter().map(|it| it.error_code);
+        let denials = [ErrorCode::TransactionalIdAuthorizationFailed, ErrorCode::TopicAuthorizationFailed].map(ErrorCode::code);
+        if ids.chain(topics).any(|code| denials.contains(&code)) {
+            return Err(format!("a standby needs READ on {TRANSACTION_STATE}, and DESCRIBE on all transactional ids").into());
+        }
+        Ok(())
     }
 }
 

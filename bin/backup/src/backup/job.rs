@@ -36,8 +36,7 @@ impl Job {
     /// Stores the moment of a backup without gaps.
     pub(super) async fn succeed(&self, cluster: &mut Cluster, time_ms: i64) -> Result<()> {
         let Some(group) = self.group() else { return Ok(()) };
-        let offsets = [(place(), Committed::at(time_ms / 1000))].into();
-        Ok(cluster.client.persist_async(async |client| client.commit_async(&group, Committer::OUTSIDE, &offsets).await).await?)
+        store_time(cluster, &group, time_ms / 1000).await
     }
 
     pub(super) fn name(&self) -> Option<&str> {
@@ -47,6 +46,12 @@ impl Job {
     fn group(&self) -> Option<String> {
         self.job.as_ref().map(|name| format!("_ottla-backup-{name}"))
     }
+}
+
+/// Makes a time the offset of a group.
+pub(crate) async fn store_time(cluster: &mut Cluster, group: &str, time: i64) -> Result<()> {
+    let offsets = [(place(), Committed::at(time))].into();
+    Ok(cluster.client.persist_async(async |client| client.commit_async(group, Committer::OUTSIDE, &offsets).await).await?)
 }
 
 fn place() -> TopicPartition {

@@ -3,10 +3,10 @@
 mod away;
 mod copy;
 mod create;
-mod cut;
+pub(crate) mod cut;
 mod deletion;
 mod import;
-mod job;
+pub(crate) mod job;
 mod keep;
 mod lock;
 mod manifest;

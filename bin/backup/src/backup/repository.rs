@@ -57,7 +57,7 @@ impl Source {
 
 impl StoreConfig {
     /// Opens a place, and creates it if it is a folder.
-    pub(super) fn create(&self, place: &str, patience: Duration) -> Result<Repository> {
+    pub(crate) fn create(&self, place: &str, patience: Duration) -> Result<Repository> {
         let store = host::open(&Opening { place, config: self.store_config.as_deref(), patience, creates: true })?;
         Ok(Repository { store, lock: None })
     }
@@ -69,7 +69,7 @@ impl StoreConfig {
 }
 
 #[derive(Debug)]
-pub(super) struct Repository {
+pub(crate) struct Repository {
     pub store: Store,
     lock: Option<Lock>,
 }

@@ -116,6 +116,11 @@ impl Writer {
         }
     }
 
+    /// Aborts the open transaction of its id.
+    pub async fn start(&mut self) {
+        self.machines.run(|exchange| self.producer.poll_start(exchange)).await.unwrap();
+    }
+
     /// Gives the records their offsets.
     pub async fn flush(&mut self, simulation: &Simulation, records: &mut [Record]) -> Result<(), Failure> {
         let at = |record: &Record| TopicPartition::new(&record.topic.into(), record.partition);

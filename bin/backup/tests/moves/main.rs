@@ -6,7 +6,7 @@
 //! |---|---|
 //! | `agenda`, `sites`, `bucket`, `simulation` | the time, the clusters, the place, and the loop that runs them |
 //! | `process`, `round` | one command line; several of them, with faults |
-//! | `backups`, `adoptions`, `recoveries` | the user, who draws the commands |
+//! | `backups`, `adoptions`, `recoveries`, `standbys` | the user, who draws the commands |
 //! | `clients`, `owner`, `query`, `rights`, `machines` | the work in the source meanwhile |
 //! | `ledger`, `image`, `promise` | all that the source has taken; all that a copy has; their comparison |
 //!
@@ -36,6 +36,7 @@ mod round;
 mod seeds;
 mod simulation;
 mod sites;
+mod standbys;
 #[path = "../../../sql/runtime/tests/simulation/store.rs"]
 #[expect(dead_code, reason = "here, a server loses all of its state or nothing")]
 mod state;

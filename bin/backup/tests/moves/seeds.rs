@@ -1,7 +1,7 @@
-//! Runs the seeds. An even one has backups, and an odd one an adoption or, rarely, a recovery.
+//! Runs the seeds. An even one has backups, and an odd one an adoption or, rarely, a recovery or a standby.
 
 use crate::simulation::{Counters, Options, Outcome, Simulation, Verdict};
-use crate::{adoptions, backups, recoveries};
+use crate::{adoptions, backups, recoveries, standbys};
 use ottla_backup::Mutant;
 use ottla_sim::{World, workers};
 
@@ -10,16 +10,19 @@ const EVENTS: &str = "crashed brokers, killed brokers, paused brokers, isolated 
     failing stores, absent stores, damaged stores, stalled commands, lost sources, taken names, created topics, deleted topics, \
     added partitions, deleted records, changed settings, moved groups, deleted groups, committed transactions, aborted transactions, \
     accepted jobs, followed offsets, queries that go on, checked restores, checked adoptions, checked recoveries, repeated commands, \
-    granted rights, revoked rights, adopt done, adopt killed";
+    granted rights, revoked rights, adopt done, adopt killed, checked promotions, saved records, returns to the old site";
 /// Each of these must succeed, fail and be killed there.
 const COMMANDS: &str =
     "backup create, backup delete, backup verify, backup restore, adopt status, adopt verify, adopt finish, tiered recover";
 const SEEDS_FOR_ALL_EVENTS: usize = 1_000;
+/// All seeds from this one on have a standby.
+const STANDBYS_FROM: u64 = 1_000_000_000_000;
 
 fn simulate(options: Options) -> Verdict<Outcome> {
     match options.seed {
-        seed if seed % 2 == 0 => Simulation::run(options, backups::run),
-        seed if seed % 16 == 7 => Simulation::run(options, recoveries::run),
+        seed if seed % 2 == 0 && seed < STANDBYS_FROM => Simulation::run(options, backups::run),
+        seed if seed % 16 == 7 && seed < STANDBYS_FROM => Simulation::run(options, recoveries::run),
+        seed if seed % 16 == 15 || seed >= STANDBYS_FROM => Simulation::run(options, standbys::run),
         _ => Simulation::run(options, adoptions::run),
     }
 }
@@ -47,7 +50,10 @@ fn campaign(host: World, test: &str, default_seeds: usize) {
     let ends = COMMANDS.split(", ").flat_map(|command| ["done", "failed", "killed"].map(|end| format!("{command} {end}")));
     let events = ends.chain(EVENTS.split(", ").map(str::to_owned));
     let lacking = Vec::from_iter(events.filter(|event| counters.get(event).is_none_or(|count| *count == 0)));
-    assert!(seeds < SEEDS_FOR_ALL_EVENTS || lacking.is_empty(), "these events never happen: {lacking:?}");
+    assert!(
+        seeds < SEEDS_FOR_ALL_EVENTS || base as u64 >= STANDBYS_FROM || lacking.is_empty(),
+        "these events never happen: {lacking:?}"
+    );
     for (number, outcome) in outcomes.iter().enumerate().take(2) {
         assert_eq!(run(number, false), *outcome, "a seed gives the same run");
     }
@@ -77,6 +83,13 @@ fn random_seeds_find_each_deliberate_bug() {
         (Mutant::NoFence, 9, "a late command"),
         (Mutant::RevokedAclStays, 131, "the ACL is"),
         (Mutant::FinishListsOnce, 179, "the copy has None"),
+        (Mutant::CommitsPassTheGate, STANDBYS_FROM, "transaction"),
+        (Mutant::CheckpointHasLaterOffsets, STANDBYS_FROM, "group"),
+        (Mutant::StandbyKeepsAcls, STANDBYS_FROM, "the ACL is"),
+        (Mutant::PromotionSkipsJournal, STANDBYS_FROM, "exits 0"),
+        (Mutant::PromotionKeepsOldOffsets, STANDBYS_FROM, "exits 0"),
+        (Mutant::AbortedRecordsAreNotSaved, STANDBYS_FROM, "`save` has"),
+        (Mutant::CheckpointIgnoresGaps, STANDBYS_FROM, "compacted"),
     ];
     let search = |number: usize| {
         let (mutant, first, symptom) = bugs[number];
@@ -86,7 +99,7 @@ fn random_seeds_find_each_deliberate_bug() {
                 why.contains(symptom) && simulate(Options { host: World::Heap, seed, mutant: None, is_printing: false }).is_ok();
             is_the_bug.then(|| format!("{mutant:?} dies in seed {seed}: {why}"))
         };
-        (first..2_000).step_by(2).find_map(find).ok_or(mutant)
+        (first..first + 2_000).step_by(2).find_map(find).ok_or(mutant)
     };
     for death in workers::all(bugs.len(), workers::processors(), &search) {
         println!("{}", death.unwrap_or_else(|mutant| panic!("{mutant:?} survives")));

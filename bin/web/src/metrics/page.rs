@@ -36,6 +36,7 @@ pub fn page(node: &NodeMetrics, flushes: &Timing, lines_dropped: u64, expiries: 
     partitions(&node.broker.partitions, &mut page);
     groups(&node.broker.groups, &mut page);
     backups(&node.broker.groups, &mut page);
+    standby(&node.broker.groups, &mut page);
     super::group_counts::write(&node.broker, &mut page);
     super::shares::write(&node.broker.shares, &mut page);
     summary(
@@ -263,7 +264,7 @@ fn groups(groups: &[GroupMetrics], page: &mut Exposition) {
     ];
     for (name, help, pick) in families {
         page.family(name, Kind::Gauge, help);
-        for group in groups.iter().filter(|group| backup_job(group).is_none()) {
+        for group in groups.iter().filter(|group| backup_job(group).is_none() && !is_of_standby(group)) {
             let partition = group.partition.to_string();
             let labels = [("consumergroup", &*group.group), ("topic", &group.topic), ("partition", &partition)];
             if let Some(value) = pick(group) {
@@ -285,6 +286,20 @@ fn backups(groups: &[GroupMetrics], page: &mut Exposition) {
         if let Some(job) = backup_job(group) {
             page.sample(name, &[("backup", job)], group.committed.0);
         }
+    }
+}
+
+/// Whether this offset is the time that `ottla adopt --standby` has stored, in milliseconds.
+fn is_of_standby(group: &GroupMetrics) -> bool {
+    group.group == ottla_core::security::STANDBY_TOPIC && group.topic == CONSUMER_OFFSETS
+}
+
+fn standby(groups: &[GroupMetrics], page: &mut Exposition) {
+    let name = "ottla_standby_lag_seconds";
+    page.family(name, Kind::Gauge, "Age of a standby's checkpoint, or of its first copy until that ends; from one broker.");
+    for group in groups.iter().filter(|group| is_of_standby(group)) {
+        let time = std::time::Duration::from_millis(group.committed.0.unsigned_abs());
+        page.sample(name, &[], SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().saturating_sub(time).as_secs_f64());
     }
 }
 

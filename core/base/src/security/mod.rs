@@ -35,3 +35,6 @@ pub use requester::{Decision, ROLE, Requester};
 pub use scram::{ScramCredential, ScramMechanism};
 pub use settings::SecuritySettings;
 pub use token::{DelegationToken, TokenKey};
+
+/// The checkpoints of a standby. It has records of all topics, so only super users may use it, whatever the ACLs say.
+pub const STANDBY_TOPIC: &str = "_ottla-standby";

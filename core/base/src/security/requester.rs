@@ -104,6 +104,9 @@ impl Requester {
         if self.principals[0] == REGISTRY_PRINCIPAL && (kind, name) == (ResourceType::Topic, SCHEMAS_TOPIC) {
             return Decision::Registry;
         }
+        if (kind, name) == (ResourceType::Topic, super::STANDBY_TOPIC) {
+            return Decision::NoAclAllows;
+        }
         let covering = acls.covering(kind, name);
         if covering.is_empty() && self.settings.allows_without_acl {
             return Decision::NoAclAtAll;
