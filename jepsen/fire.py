@@ -239,7 +239,10 @@ def producer_epochs(broker, partitions):
 def judge(cluster, producers, seen, found):
     """Compares the logs with what the clients saw; one sentence for each broken promise."""
     findings, anew = [], 0
-    for p, epochs in enumerate(producer_epochs(cluster.brokers[0], len(found))):
+    holders = cluster.brokers[:-2] or cluster.brokers  # they have at least one of three replicas
+    dumps = [producer_epochs(broker, len(found)) for broker in holders]
+    for p in range(len(found)):
+        epochs = {offset: epoch for dump in dumps for offset, epoch in dump[p].items()}
         of, again = check_partition(producers.sent[p], producers.acked[p], seen[p], found[p], epochs)
         findings += ["partition %d: %s" % (p, f) for f in of]
         anew += again
