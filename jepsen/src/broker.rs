@@ -13,6 +13,7 @@ use crate::network::{self, CLIENTS, Effect};
 use crate::tool::{Doing, locked, retry};
 use rustix::process::{Pid, Signal, kill_process};
 use std::fs::File;
+use std::io::Write;
 use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
@@ -110,6 +111,11 @@ impl<'a> Broker<'a> {
             findings: Mutex::default(),
             halts: AtomicU64::new(0),
         })
+    }
+
+    /// Adds a setting for all later starts.
+    pub fn set(&self, line: &str) -> Result<()> {
+        File::options().append(true).open(&self.config).and_then(|mut file| writeln!(file, "{line}")).doing("add a setting")
     }
 
     /// Starts the process, unless it runs. Replaces a failed disk's mount first, as a reboot would.

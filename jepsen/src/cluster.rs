@@ -5,7 +5,9 @@ use crate::Result;
 use crate::broker::{Broker, CLIENT_PORT, Down, Ending, PEER_PORT};
 use crate::lab::Lab;
 use crate::network::address;
+use crate::racks::rack_of;
 use crate::tool::{Doing, output, retry};
+use ottla_plan::Plan;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -68,6 +70,15 @@ impl<'a> Cluster<'a> {
         Ok(Cluster { brokers, lab, folder })
     }
 
+    /// Prepares the brokers of a plan, with its settings and racks.
+    pub fn of(lab: &'a Lab, plan: &Plan) -> Result<Cluster<'a>> {
+        let cluster = Cluster::new(lab, plan.brokers() as u32, &plan.configs)?;
+        for broker in &cluster.brokers {
+            rack_of(plan, broker.id).map_or(Ok(()), |rack| broker.set(&format!("broker.rack={rack}")))?;
+        }
+        Ok(cluster)
+    }
+
     /// The broker with this id.
     pub fn broker(&self, id: u32) -> Option<&Broker<'a>> {
         self.brokers.iter().find(|broker| broker.id == id)
@@ -127,6 +138,12 @@ impl<'a> Cluster<'a> {
     pub fn controller(&self) -> Option<u32> {
         let answer = self.ask(&["cluster", "status"]).ok()?;
         id_in(&answer["cluster"][0]["controller"])
+    }
+
+    /// The forecast for the loss of these brokers. Null if the cluster gives none soon.
+    pub fn what_if(&self, lost: &[u32]) -> Value {
+        let ids = lost.iter().map(u32::to_string).collect::<Vec<_>>().join(",");
+        self.ask(&["cluster", "what-if", "--lose", &format!("broker={ids}")]).unwrap_or_default()
     }
 
     /// The output of a tool, whatever its exit status: `cluster status` fails while a broker is down.

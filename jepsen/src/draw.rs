@@ -2,8 +2,8 @@
 //! real brokers. Ottla's simulator can run the same plans.
 //!
 //! The generator picks the kinds of faults from one shuffled list for all test rounds, so every kind occurs once before any
-//! occurs twice. It generates only faults that Ottla guarantees to survive. So a round destroys or damages at most one disk, and never moves
-//! a clock so far that records expire or are rejected.
+//! occurs twice. It generates only faults that Ottla guarantees to survive. So a round destroys or damages at most one disk or rack, and
+//! never moves a clock so far that records expire or are rejected.
 
 use crate::dice::Dice;
 use crate::workload;
@@ -46,6 +46,9 @@ pub enum Family {
     Wipe,
     /// Flipped bits and cleared sectors in the segments of one broker.
     Damage,
+    /// Racks that are far apart, cut off or destroyed. It changes the cluster, so only `--sites` chooses it.
+    #[value(skip)]
+    Rack,
     /// No faults.
     None,
 }
@@ -127,6 +130,7 @@ const DECK: &[Card] = &[
     (Family::Damage, 3, |h| {
         (1..=5).map(|step| (step * 6 * SECOND, FaultKind::RotLive { node: h.a, pick: h.dice.below(256) })).collect()
     }),
+    (Family::Rack, 3, |h| now(FaultKind::IsolateRack { node: h.a, us: h.us })),
 ];
 
 impl Hand {
@@ -168,8 +172,19 @@ impl Draw {
         }
     }
 
+    /// Every other round destroys a rack. That is its first fault, because `what-if` seldom calls it safe during another one.
+    fn add_racks(&self, plan: &mut Plan, dice: &mut Dice) {
+        plan.set(Setting::Racks, 3);
+        plan.set(Setting::RacksDelay, dice.between(1, 50) * MS);
+        plan.set(Setting::RacksRate, dice.between(1, 10) * 1_000_000);
+        let Hand { a: node, us, .. } = Hand::new(plan, Dice::new(dice.next()));
+        let kind =
+            if self.round.is_multiple_of(2) { FaultKind::LoseRack { node, us } } else { FaultKind::IsolateRack { node, us } };
+        plan.faults.push(Fault { at: plan.heal_at / 4, kind });
+    }
+
     fn add_faults(&mut self, plan: &mut Plan, dice: &mut Dice) {
-        let mut at = dice.between(20, 40) * 100 * MS;
+        let mut at = plan.faults.last().map_or(0, |fault| fault.at) + dice.between(20, 40) * 100 * MS;
         while at + 2 * SECOND <= plan.heal_at {
             let Some(card) = self.take_card(plan, dice) else { return };
             let faults = DECK[card].2(&mut Hand::new(plan, Dice::new(dice.next())));
@@ -208,6 +223,9 @@ impl Iterator for Draw {
         plan.configs.insert("min.insync.replicas".to_string(), "2".to_string());
         let (mut clients, mut faults) = (Dice::new(self.dice.next()), Dice::new(self.dice.next()));
         workload::draw(&mut clients, self.seconds, &self.workloads, &mut plan);
+        if self.families.contains(&Family::Rack) {
+            self.add_racks(&mut plan, &mut faults);
+        }
         self.add_faults(&mut plan, &mut faults);
         plan.sort();
         self.round += 1;
@@ -225,9 +243,21 @@ mod tests {
         Draw::new(seed, 60, Family::value_variants(), workload::Kind::value_variants()).take(count).collect()
     }
 
+    fn rounds_in_sites() -> impl Iterator<Item = Plan> {
+        Draw::new(1, 60, &[Family::Rack, Family::Wipe, Family::Damage], &[]).take(4)
+    }
+
+    #[test]
+    fn rounds_in_sites_destroy_and_cut_off_a_distant_rack_in_turn() {
+        let firsts: Vec<String> = rounds_in_sites().map(|plan| name_of(&plan.faults[0].kind)).collect();
+        assert_eq!(firsts, ["lose-rack", "isolate-rack", "lose-rack", "isolate-rack"]);
+        assert!(rounds_in_sites().all(|plan| plan.get(Setting::Racks) == 3 && plan.get(Setting::RacksDelay) > 0));
+        assert_eq!(rounds(1, 1)[0].get(Setting::Racks), 0);
+    }
+
     #[test]
     fn drawn_plans_can_be_read_and_real_brokers_can_get_all_their_faults() {
-        for plan in rounds(1, 6) {
+        for plan in rounds(1, 6).into_iter().chain(rounds_in_sites()) {
             assert_eq!(Plan::parse(&plan.to_string()).as_ref(), Ok(&plan));
             assert!(
                 plan.faults

@@ -22,6 +22,7 @@ mod kernel;
 mod lab;
 mod nemesis;
 mod network;
+mod racks;
 mod round;
 mod run;
 mod sandbox;
@@ -55,6 +56,7 @@ Exit status: 0 passed, 1 a promise is broken, 2 the test itself failed, 77 this 
 Examples:
   cargo jepsen run --minutes 60
   cargo jepsen run --seed 7 --faults power,partition --workloads transactions
+  cargo jepsen run --sites --faults kill
   cargo jepsen run --bug 3 --faults power --minutes 10";
 
 /// Breaks real Ottla brokers by a plan, and judges what real Kafka clients saw.
@@ -123,6 +125,9 @@ struct Drawing {
     /// Draw only these workloads, with commas between them. The default is all.
     #[arg(long, value_delimiter = ',')]
     workloads: Vec<workload::Kind>,
+    /// Put the brokers into three distant racks, and also cut off and destroy whole racks.
+    #[arg(long)]
+    sites: bool,
 }
 
 impl Drawing {
@@ -131,7 +136,7 @@ impl Drawing {
     }
 
     fn faults(&self) -> Vec<Family> {
-        or_all(&self.faults)
+        or_all(&self.faults).into_iter().chain(self.sites.then_some(Family::Rack)).collect()
     }
 
     fn workloads(&self) -> Vec<workload::Kind> {

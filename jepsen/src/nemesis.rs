@@ -10,6 +10,7 @@ use crate::cluster::{Cluster, RESERVE_BYTES};
 use crate::disk::Volume;
 use crate::figures::Outcome;
 use crate::network::{End, address};
+use crate::racks::{self, Loss};
 use crate::strike::{Strike, name_of};
 use crate::tool::{Doing, locked, retry};
 use ottla_history::{History, Op};
@@ -41,6 +42,8 @@ pub fn strike(cluster: &Cluster<'_>, plan: &Plan) -> Result<Struck> {
     let nemesis =
         Nemesis { cluster, plan, began: Instant::now(), has_lost_disk: AtomicBool::new(false), struck: Mutex::default() };
     let nemesis = &nemesis;
+    let distances: Vec<_> =
+        racks::distances(plan).into_iter().map(|(link, effect)| cluster.lab.network.apply(vec![link], effect)).collect();
     std::thread::scope(|scope| {
         let mut threads = Vec::new();
         for (at, fault) in plan.faults.iter().map(|fault| (fault.at, Some(&fault.kind))).chain([(plan.heal_at, None)]) {
@@ -54,7 +57,11 @@ pub fn strike(cluster: &Cluster<'_>, plan: &Plan) -> Result<Struck> {
         }
         threads.into_iter().try_for_each(|thread| thread.join().expect("a fault returns its errors"))
     })?;
-    Ok(std::mem::take(&mut locked(&nemesis.struck)))
+    let mut struck = std::mem::take(&mut *locked(&nemesis.struck));
+    if !distances.is_empty() {
+        struck.outcomes.push(("distant racks".to_string(), Outcome::of(distances.iter().any(|rule| rule.hits() > 0))));
+    }
+    Ok(struck)
 }
 
 struct Nemesis<'a> {
@@ -89,6 +96,7 @@ impl<'a> Nemesis<'a> {
         match strike {
             Strike::Crash(id, ending) => self.crash(&[self.broker(id)], ending, us),
             Strike::CrashAll(ending) => self.crash(&self.cluster.brokers.iter().collect::<Vec<_>>(), ending, us),
+            Strike::LoseRack(ids) => self.lose_rack(&ids, us),
             Strike::Pause(id) => Ok(self.pause(self.broker(id), us)),
             Strike::Jump(id, ms) => {
                 let clock = self.broker(id).clock.as_ref().ok_or("the broker has the machine's clock")?;
@@ -159,6 +167,22 @@ impl<'a> Nemesis<'a> {
             threads.into_iter().try_for_each(|thread| thread.join().expect("a crash returns its errors"))
         })?;
         Ok(if count == 0 { Outcome::Missed } else { Outcome::Bit })
+    }
+
+    /// The fault bit only if the disks are gone.
+    fn lose_rack(&self, ids: &[End], us: u64) -> Result<Outcome> {
+        let brokers: Vec<_> = ids.iter().map(|id| self.broker(*id)).collect();
+        let answer = self.cluster.what_if(ids);
+        self.note("what-if", &answer.to_string());
+        let loss = Loss::foretold(self.plan, &answer);
+        if loss == Loss::Power || self.has_lost_disk.load(Ordering::SeqCst) {
+            self.crash(&brokers, Ending::PowerCut, us)?;
+            return Ok(Outcome::Skipped("the rack has only lost power, because the loss of its disks was not safe".to_string()));
+        }
+        if loss == Loss::Site {
+            brokers.iter().try_for_each(|broker| broker.set("ottla.rebuild.lost.site=true"))?;
+        }
+        self.crash(&brokers, Ending::Wipe, us)
     }
 
     fn start_after(&self, down: Down<'_>, us: u64) -> Result<()> {

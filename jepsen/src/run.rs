@@ -30,7 +30,7 @@ const FOLDER: &str = "OTTLA_JEPSEN_FOLDER";
 #[derive(Args)]
 pub struct Run {
     /// Run this plan once, instead of drawing plans. It may come from the simulator.
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["seed", "minutes", "faults", "workloads"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["seed", "minutes", "faults", "workloads", "sites"])]
     plan: Option<PathBuf>,
     #[command(flatten)]
     drawing: Drawing,
@@ -149,11 +149,11 @@ impl Run {
         plans: impl Iterator<Item = Plan>,
         figures: &mut Figures,
     ) -> Result<Option<(Round, PathBuf)>> {
+        let shape_of = |plan: &Plan| (plan.brokers(), plan.get(Setting::Racks), plan.configs.clone());
         let mut plans = (1..).zip(plans).peekable();
         while let Some((_, first)) = plans.peek() {
-            let (brokers, configs) = (first.brokers(), first.configs.clone());
-            let cluster = Cluster::new(lab, brokers as u32, &configs)?;
-            while let Some((number, plan)) = plans.next_if(|(_, plan)| plan.brokers() == brokers && plan.configs == configs) {
+            let (brokers, shape, cluster) = (first.brokers(), shape_of(first), Cluster::of(lab, first)?);
+            while let Some((number, plan)) = plans.next_if(|(_, plan)| shape_of(plan) == shape) {
                 let (began, folder) = (Instant::now(), lab.folder.join(format!("round-{number}")));
                 let round = Round::run(&cluster, &plan, &folder, figures)?;
                 let compared = round.verdict.as_ref().map(|verdict| verdict.compared).unwrap_or_default();
@@ -203,7 +203,10 @@ fn read_plan(path: &Path) -> Result<Plan> {
 
 /// Names the lines of a plan that only the simulator obeys.
 fn tell_differences(plan: &Plan) {
-    for setting in plan.settings.keys().filter(|setting| setting.row().is_fault && plan.is(**setting)) {
+    let is_ignored = |setting: Setting| {
+        setting == Setting::ChecksWhatIf || setting.row().is_fault && !matches!(setting, Setting::RacksDelay | Setting::RacksRate)
+    };
+    for setting in plan.settings.keys().filter(|setting| is_ignored(**setting) && plan.is(**setting)) {
         println!("SKIPPED {}: only the simulator has this setting", setting.row().name);
     }
     if plan.get(Setting::FirstBrokerId) != 1 {

@@ -92,7 +92,7 @@ impl Share {
 /// Returns the broken promises. `evidence` counts the confirmed redeliveries during the faults.
 fn round(lab: &Lab, plan: &Plan, folder: &Path, figures: &mut Figures, evidence: &mut usize) -> Result<Vec<String>> {
     std::fs::create_dir_all(folder).doing("create the folder of a round")?;
-    let cluster = Cluster::new(lab, plan.brokers() as u32, &plan.configs)?;
+    let cluster = Cluster::of(lab, plan)?;
     let played = play(&cluster, plan, folder, figures, evidence);
     cluster.kill()?;
     for broker in &cluster.brokers {

@@ -9,6 +9,7 @@ use crate::cluster::RESERVE_BYTES;
 use crate::disk::Health;
 use crate::lab::Lab;
 use crate::network::{CLIENTS, Effect, End};
+use crate::racks;
 use ottla_plan::{CrashKind, FaultKind, Plan, Statement};
 use std::time::Duration;
 
@@ -22,6 +23,8 @@ const FAILURE_US: u64 = 10_000_000;
 pub enum Strike {
     Crash(End, Ending),
     CrashAll(Ending),
+    /// With all brokers of the rack.
+    LoseRack(Vec<End>),
     Pause(End),
     Jump(End, i64),
     /// Each link is one direction.
@@ -100,7 +103,8 @@ impl Strike {
             | FaultKind::Misread { .. } => return Err("real brokers get damage only from rot-live"),
             FaultKind::SmallDisk { .. } => return Err("these brokers get small disks in a test of their own, before the rounds"),
             FaultKind::Aim { .. } => return Err("only the simulator can stop a broker between two of its outputs"),
-            FaultKind::IsolateRack { .. } | FaultKind::LoseRack { .. } => return Err("these brokers have no racks"),
+            FaultKind::IsolateRack { node, us } => (cut(racks::border(plan, id(*node))), *us),
+            FaultKind::LoseRack { node, us } => (Strike::LoseRack(racks::sides(plan, id(*node)).0), *us),
             FaultKind::FailFolder { .. } | FaultKind::LoseFolder { .. } => return Err("these brokers have one data folder"),
             FaultKind::CutOneWay { .. }
             | FaultKind::CutLink { .. }
@@ -123,7 +127,12 @@ impl Strike {
             Strike::Crash(_, Ending::PowerCut) | Strike::CrashAll(Ending::PowerCut) => lab.disks.as_ref().err(),
             Strike::Disk(..) | Strike::FailDisk(_) | Strike::FillDisk(..) => lab.disks.as_ref().err(),
             Strike::Jump(..) => lab.faketime.as_ref().err(),
-            Strike::Crash(..) | Strike::CrashAll(_) | Strike::Pause(_) | Strike::Links(..) | Strike::Rot(..) => None,
+            Strike::Crash(..)
+            | Strike::CrashAll(_)
+            | Strike::LoseRack(_)
+            | Strike::Pause(_)
+            | Strike::Links(..)
+            | Strike::Rot(..) => None,
         }
     }
 }

@@ -11,7 +11,7 @@ pub type End = u32;
 pub const CLIENTS: End = 0;
 
 /// The effect of a fault on packets.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Effect {
     /// No packet arrives, and neither end learns why.
     Cut,
