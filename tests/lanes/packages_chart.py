@@ -17,6 +17,7 @@ from sql_server import check_count
 CHART = f"{DEPLOY}/chart"
 SQL_HOST = f"ottla-sql.{NAMESPACE}.svc.cluster.local"
 SQL_PODS = [f"ottla-sql-{number}.{SQL_HOST}" for number in range(2)]
+PLAIN_HOST = f"plain-ottla-0.plain-ottla-brokers.{NAMESPACE}.svc.cluster.local"
 IMAGE = "--set=image.repository=registry.example.com/ottla"
 
 
@@ -30,6 +31,7 @@ def run(folder, files):
     client = install(cluster, folder)
     check_ipv6(cluster)
     check_backup(cluster)
+    check_standby(cluster)
     producer = Producer(client)
     scale(cluster)
     helm("upgrade", "--reuse-values", r"--set=settings.log\.retention\.ms=604800001")
@@ -63,6 +65,7 @@ def check_files():
         ("sql.enabled=true", "opens the SQL server"),
         ("backup.enabled=true,backup.place=/backups", "needs backup.place=s3://"),
         (r"backup.enabled=true,backup.place=s3://b,backup.settings.s3\.secret\.access\.key=x", "Put the keys into the Secret"),
+        ("standby.enabled=true", "needs standby.source"),
         ("controllers=2", "must be 1, 3 or 5"),
         ("settings.listeners=x", "sets listeners itself"),
     ]:
@@ -72,7 +75,7 @@ def check_files():
         hosts = dict(re.findall(r'KAFKA_OTTLA_(CONSOLE|REGISTRY)_LISTENER\s+value: "(.*):', text))
         expect(hosts == {exposed.upper(): "0.0.0.0", other.upper(): "127.0.0.1"}, f"with {exposed}.expose, the brokers listen on {hosts}")
         expect(f"name: {exposed}, port" in text and f"name: {other}, port" not in text, f"with {exposed}.expose, the service has other ports")
-    expect("CronJob" not in helm("template", IMAGE), "the chart makes backups by default")
+    expect(not re.search("CronJob|Deployment", helm("template", IMAGE)), "the chart makes backups or a standby by default")
     # The API server does not know the kinds of the Prometheus Operator.
     text = helm("template", IMAGE, "--set=monitoring.serviceMonitor=true", f"--set-file=monitoring.rules={DEPLOY}/monitoring/alerts.yml")
     expect("kind: ServiceMonitor" in text and '"alert":' in text, "the chart has no ServiceMonitor or no alerts")
@@ -118,6 +121,28 @@ def check_backup(cluster: Kubernetes) -> None:
     say("chart: the command of the backup's job logs in as admin, and makes a whole backup")
 
 
+def check_standby(cluster: Kubernetes) -> None:
+    """No controller of Deployments runs, so the check creates the pod from the template."""
+    spec = cluster.api("GET", f"/apis/apps/v1/namespaces/{NAMESPACE}/deployments/ottla-standby")["spec"]
+    expect((spec["replicas"], spec["strategy"]) == (1, {"type": "Recreate"}), f"two commands may run at once: {spec}")
+    cluster.pod("plain-ottla-0").container.run("ottla topic create followed && echo first-record | ottla produce followed")
+    cluster.api("POST", f"{CORE}/secrets", {"metadata": {"name": "source"}, "stringData": {"client.properties": "security.protocol=PLAINTEXT\n"}})
+    uid = cluster.api("POST", f"{CORE}/pods", {"metadata": {"name": "ottla-standby"}, "spec": spec["template"]["spec"]})["metadata"]["uid"]
+    wait_for("the standby's pod", lambda: uid in cluster.pods and cluster.pods[uid].told)
+    pod, login = cluster.pods[uid], "--from-config=/etc/ottla/source/client.properties"
+    expect(login in pod.own["command"], "the standby ignores the login at the source")
+    wait_for(lambda: "the standby's copy:\n" + pod.container.log(),
+             lambda: "first-record" in inside(cluster, "ottla consume followed --max-messages 1 --timeout-ms 1000 || true"))
+    pod.container.run(f"ottla adopt finish --topic=followed --keep-own-acls {login}")
+    wait_for(lambda: "the standby's end:\n" + pod.container.log(), lambda: "standby.enabled=false" in pod.container.log())
+    inside(cluster, "echo second-record | ottla produce followed")
+    pod.container.run("/usr/lib/ottla/pod standby --from=", fails=True)
+    expect(not pod.exits, f"the standby's pod has ended with {pod.exits}")
+    pod.spec["restartPolicy"] = "Never"
+    expect(pod.container.stop() == 0, "SIGTERM does not end the standby's pod")
+    say("chart: the standby's pod follows another release as admin, and stays idle after the switch")
+
+
 def check_sql(cluster: Kubernetes) -> None:
     cluster.wait_rollout("ottla-sql")
     pod = cluster.pod("ottla-sql-0").container
@@ -144,11 +169,12 @@ def install(cluster, folder):
     cluster.api("POST", f"{CORE}/secrets", {"metadata": {"name": "ottla-tls"}, "stringData": keys})
     helm("install", IMAGE, "--set=tls.secret=ottla-tls,users.enabled=true,external.enabled=true,external.type=NodePort,minReadySeconds=0",
          "--set=sql.enabled=true,sql.replicas=2",
+         f"--set=standby.enabled=true,standby.source={PLAIN_HOST}:9092,standby.secret=source,standby.options={{--topic=followed}}",
          r"--set=backup.enabled=true,backup.place=s3://b/p,backup.secret=keys,backup.settings.s3\.region=r,backup.settings.s3\.bulk\.delete=false")
     cluster.wait_rollout("plain-ottla")
     cluster.pod("plain-ottla-0").container.run("ottla topic create orders")
     cluster.wait_rollout("ottla")
-    subjects = inside(cluster, f"wget -q -O - http://plain-ottla-0.plain-ottla-brokers.{NAMESPACE}.svc.cluster.local:8081/subjects")
+    subjects = inside(cluster, f"wget -q -O - http://{PLAIN_HOST}:8081/subjects")
     expect(subjects == "[]", f"the exposed registry answers another pod with {subjects!r}")
 
     inside(cluster, "ottla topic create orders --partitions 8 && echo secret-of-alice | ottla user create alice --password-file - &&"

@@ -12,8 +12,9 @@ import signal
 import socket
 import subprocess
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 
-from brokers import ROOT, binary, say
+from brokers import ROOT, Cluster, binary, say
 from containers import CONFINE, DEPLOY, bind, call, children, expect, overlay, read, wait_for, write
 from installed import try_dev
 from sql_server import check_count
@@ -23,6 +24,7 @@ PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
 UNIT = "/lib/systemd/system/ottla.service"
 SQL_UNIT = "/lib/systemd/system/ottla-sql.service"
 BACKUP_UNIT = "/lib/systemd/system/ottla-backup.service"
+STANDBY_UNIT = "/lib/systemd/system/ottla-standby.service"
 SETTINGS = "/etc/ottla/server.properties"
 
 
@@ -48,7 +50,7 @@ def run(folder, _image):
     expect("ottla cluster drain" in system("MANWIDTH=200 man -l /usr/share/man/man1/ottla.1.gz"), "the manual page lacks commands")
     warnings = system(f"systemd-analyze verify --man=no {BACKUP_UNIT.replace('.service', '.timer')} 2>&1")
     expect("ottla" not in warnings, warnings)
-    for unit in (BACKUP_UNIT, SQL_UNIT, UNIT):
+    for unit in (BACKUP_UNIT, STANDBY_UNIT, SQL_UNIT, UNIT):
         warnings = system(f"systemd-analyze verify --man=no {unit} 2>&1")
         expect("ottla" not in warnings, warnings)
         exposure = float(re.search(r"exposure level.*: (\d+\.\d)", system(f"systemd-analyze security --offline=true {unit}"))[1])
@@ -64,7 +66,7 @@ def run(folder, _image):
     expect("num.partitions=2" in read(root + SETTINGS) and not os.path.exists(f"{root}/usr/bin/ottla"), "an upgrade or a removal loses settings")
     system("dpkg --no-triggers --purge ottla")
     expect(os.path.exists(f"{root}/var/lib/ottla/identity.properties") and not os.path.exists(root + SETTINGS), "a purge deletes data or keeps settings")
-    say(f"debian: {os.path.getsize(package) / 1e6:.1f} MB; installs, runs `ottla dev`, serves records and SQL within the limits of its units (exposure {exposure}), keeps data when purged")
+    say(f"debian: {os.path.getsize(package) / 1e6:.1f} MB; installs, runs `ottla dev`, serves records, SQL and a standby within the limits of its units (exposure {exposure}), keeps data when purged")
 
 
 def listening():
@@ -97,17 +99,39 @@ def serve_sql(root: str, system: Callable[[str], str]) -> None:
     check_trace(root, SQL_UNIT)
 
 
+def traced_line(root: str, path: str, variables: str = ":") -> str:
+    """A unit's command with the installed variables, and then these. The shell expands them as systemd does."""
+    unit = dict(unit_lines(root + path))
+    trace = f"/tmp/{os.path.basename(path).removesuffix('.service')}.trace"
+    user = f"setpriv --reuid={unit['User']} --regid={unit['Group']} --clear-groups"
+    return f"(. {unit['EnvironmentFile']}; {variables}; {user} strace -f -q -A -o {trace} {unit['ExecStart']} 2>&1)"
+
+
 def back_up(root: str, system: Callable[[str], str]) -> None:
-    """Runs the unit's command with the installed variables. The shell expands them as systemd does."""
     unit = dict(unit_lines(root + BACKUP_UNIT))
     place = unit["ReadWritePaths"].lstrip("-")
-    user = f"setpriv --reuid={unit['User']} --regid={unit['Group']} --clear-groups"
-    traced = f"{user} strace -f -q -A -o /tmp/ottla-backup.trace {unit['ExecStart']}"
-    said = system(f". {unit['EnvironmentFile']}; ! {user} {unit['ExecStart']} 2>&1")
+    said = system("! " + traced_line(root, BACKUP_UNIT))
     expect("place" in said, f"without a place, the service says: {said}")
-    system(f"install -d -o {unit['User']} {place}; . {unit['EnvironmentFile']}; PLACE={place}; {traced}")
+    system(f"install -d -o {unit['User']} {place}; " + traced_line(root, BACKUP_UNIT, f"PLACE={place}"))
     expect("is whole" in system(f"ottla backup verify --from {place}"), "the service makes no backup")
     check_trace(root, BACKUP_UNIT, place, "fsync")
+
+
+def stand_by(root: str, system: Callable[[str], str]) -> None:
+    """A new cluster follows the installed broker. A promotion must end the command with the status 0, or systemd would restart it for ever."""
+    expect(dict(unit_lines(root + STANDBY_UNIT))["Restart"] == "on-failure", "the standby's service restarts never, or also after a promotion")
+    said = system("! " + traced_line(root, STANDBY_UNIT))
+    expect("--from" in said, f"without a source, the service says: {said}")
+    with ThreadPoolExecutor() as pool, Cluster(1) as standby:
+        to = f"--bootstrap-server {standby.bootstrap}"
+        line = traced_line(root, STANDBY_UNIT, f"SOURCE=localhost:9092 OPTIONS='{to}'")
+        service = pool.submit(system, line)
+        wait_for("a promotion", lambda: service.done() or not system(f"ottla adopt promote --force {to} > /dev/null 2>&1 || echo refused"))
+        service.result()
+        expect(system(f"ottla consume t --max-messages 1 {to} 2> /dev/null") == "v\n", "the standby lacks the record")
+        # As after a reboot.
+        system(line)
+    check_trace(root, STANDBY_UNIT, "/nonexistent", "connect")
 
 
 def serve(root, system):
@@ -130,6 +154,7 @@ def serve(root, system):
             system("ottla topic create t --config cleanup.policy=compact --config segment.ms=1; echo k:v | ottla produce t --key-separator :;"
                    " ottla consume t --from-beginning --max-messages 1; ottla topic create gone; ottla topic delete gone")
             back_up(root, system)
+            stand_by(root, system)
             serve_sql(root, system)
 
         def with_tls():
@@ -144,7 +169,7 @@ def serve(root, system):
     check_trace(root, UNIT)
 
 
-def check_trace(root: str, unit_path: str, folder: str = "", flush: str = "fdatasync") -> None:
+def check_trace(root: str, unit_path: str, folder: str = "", needed_call: str = "fdatasync") -> None:
     lines = unit_lines(root + unit_path)
     unit = dict(lines)
     service = os.path.basename(unit_path).removesuffix(".service")
@@ -154,7 +179,7 @@ def check_trace(root: str, unit_path: str, folder: str = "", flush: str = "fdata
         if name == "SystemCallFilter":
             allowed = allowed - system_calls(value[1:]) if value.startswith("~") else allowed | system_calls(value)
     used = set(re.findall(r"^\d+ +(\w+)\(", trace, re.M))
-    expect(flush in used and used <= allowed, f"the unit forbids {sorted(used - allowed)}")
+    expect(needed_call in used and used <= allowed, f"the unit forbids {sorted(used - allowed)}")
     families = set(re.findall(r" socket\((\w+)", trace))
     expect(families <= set(unit["RestrictAddressFamilies"].split()), f"{service} uses {families}")
     written = set(re.findall(r'"(/[^"]*)", O_(?:WRONLY|RDWR)', trace))

@@ -106,6 +106,20 @@ backup:
       cpu: 250m
       memory: 256Mi
 
+standby:
+  # Creates a Deployment that makes this cluster the standby of another one. It logs in to this cluster as admin.
+  enabled: false
+  # HOST:PORT of one of the source's brokers, or a list of them.
+  source: ""
+  # An existing Secret whose key client.properties has the login at the source. All its keys are files in /etc/ottla/source.
+  secret: ""
+  # Further options of `ottla adopt`.
+  options: []
+  resources:
+    requests:
+      cpu: 250m
+      memory: 256Mi
+
 monitoring:
   # Creates a ServiceMonitor for the Prometheus Operator.
   serviceMonitor: false

@@ -1,5 +1,6 @@
 {{/* The parts that the pods of brokers and of hooks share. */}}
 
+{{/* It ends with the volumes, so that a pod can add its own. */}}
 {{- define "ottla.pod" -}}
 automountServiceAccountToken: false
 enableServiceLinks: false
