@@ -5,6 +5,7 @@
 - Each expression of each panel returns finite values, and each selector of a panel or an alert matches a series.
 - The lag in seconds is right within one second at every scrape, judged by the clients' own notes.
 - A healthy cluster raises no alert. A broker with damaged records raises the right ones.
+- The standby's alert has a value while the cluster is a standby, and at no other time.
 
     dashboards.py [--draw]       --draw renews the book's page dashboards.md
 
@@ -87,6 +88,9 @@ class Prometheus:
                 return json.load(answer)["data"]
         except urllib.error.HTTPError as e:
             raise LaneFailed("Prometheus refuses %s: %s" % (query, e.read().decode())) from None
+
+    def rules(self, group: str) -> list[dict[str, str]]:
+        return next(one["rules"] for one in self.ask("rules")["groups"] if one["name"] == group)
 
     def series(self, expression, begin, end):
         """The labels and the pairs of time and value of each series, as a chart asks for them."""
@@ -174,7 +178,7 @@ def check_panels(prometheus, boards, begin, end):
 
 def check_alerts(prometheus, begin, end):
     """The lane's certificate is valid for two days. All else is healthy."""
-    for rule in prometheus.ask("rules")["groups"][0]["rules"]:
+    for rule in prometheus.rules("ottla"):
         check_selectors(prometheus, rule["name"], rule["query"], begin, end)
         if rule["health"] != "ok":
             raise LaneFailed("Prometheus can't evaluate %s: %s" % (rule["name"], rule.get("lastError")))
@@ -216,6 +220,27 @@ def check_sql(promtool: str, prometheus: Prometheus, cluster: Cluster) -> None:
         server.run("TERMINATE ALL;")
         prometheus.expect(f"absent({alert})")
     say("a SQL query that a bad record has stopped raises its alert")
+
+
+def check_standby(promtool: str, prometheus: Prometheus, cluster: Cluster, ports: list[int]) -> None:
+    """The alert's threshold would take a minute, so the check asks for its expression with a lower one."""
+    [rule] = prometheus.rules("ottla-standby")
+    lag = rule["query"].rpartition(" > ")[0]
+    prometheus.expect(f"absent({lag})")
+    with Cluster(1) as source:
+        must(binary(), "topic", "create", "followed", "--bootstrap-server", source.bootstrap)
+        both = ("--from", source.bootstrap, "--bootstrap-server", cluster.bootstrap)
+        with subprocess.Popen([binary(), "adopt", "--standby", *both], preexec_fn=with_parent()) as command:
+            try:
+                prometheus.expect("resets(ottla_standby_lag_seconds[1m]) > 0")
+            finally:
+                command.kill()
+        prometheus.expect(f"{lag} > 1 < 3600")
+        for port in ports:
+            check_metrics(promtool, port)
+        must(binary(), "adopt", "finish", *both)
+    prometheus.expect("absent(ottla_standby_lag_seconds)")
+    say("a standby's alert sees the lag of a stopped command, and the metric ends with the switch")
 
 
 def check_damage(prometheus, cluster):
@@ -292,6 +317,7 @@ def lane():
             dashboards_page.draw(boards, named, begin, end)
         if not dashboards_page.is_current(boards):
             raise LaneFailed("the book's page dashboards.md has other panels than the dashboards: run this lane with --draw")
+        check_standby(promtool, prometheus, cluster, ports)
         check_sql(promtool, prometheus, cluster)
         check_damage(prometheus, cluster)
 

@@ -445,6 +445,27 @@ tests:
       - {series: 'ottla_backup_timestamp_seconds{job="ottla", instance="b", backup="nightly"}', values: '_x11 60x12 86400x4'}
     alert_rule_test: [{alertname: OttlaBackupOld, eval_time: 28h, exp_alerts: []}]
 
+  - name: "OttlaStandbyBehind fires: the command has stopped, and the metric moves to another broker"
+    interval: 1m
+    input_series:
+      - {series: 'ottla_standby_lag_seconds{job="ottla", instance="a"}', values: '1+60x3 stale'}
+      - {series: 'ottla_standby_lag_seconds{job="ottla", instance="b"}', values: '_x5 301+60x3'}
+      - {series: 'ottla_standby_lag_seconds{job="ottla-other", instance="c"}', values: '1x8'}
+    alert_rule_test:
+      - alertname: OttlaStandbyBehind
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {job: ottla, severity: warning}
+            exp_annotations:
+              summary: The standby ottla is more than a minute behind its source.
+              runbook_url: http://localhost:8080/docs/alerts.html#a-standby-is-behind
+  - name: "OttlaStandbyBehind is quiet: one standby has a short pause, and another one is promoted"
+    interval: 1m
+    input_series:
+      - {series: 'ottla_standby_lag_seconds{job="ottla", instance="a"}', values: '1x8 61+60x3'}
+      - {series: 'ottla_standby_lag_seconds{job="ottla-promoted", instance="b"}', values: '1+60x9 stale'}
+    alert_rule_test: [{alertname: OttlaStandbyBehind, eval_time: 12m, exp_alerts: []}]
+
   - name: "OttlaSqlQueryStopped fires: the error stays"
     interval: 1m
     input_series:

@@ -199,6 +199,17 @@ groups:
           summary: "{{ $labels.job }} checks its clients, but a controller admits any broker. Set ottla.cluster.secret on all nodes."
           runbook_url: http://localhost:8080/docs/alerts.html#a-controller-admits-any-broker
 
+  - name: ottla-standby
+    rules:
+      # Only the coordinator of one group has the metric. The range outlasts its move, and ends the alert soon after a promotion.
+      - alert: OttlaStandbyBehind
+        expr: min by (job) (last_over_time(ottla_standby_lag_seconds[2m])) > 60
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The standby {{ $labels.job }} is more than a minute behind its source."
+          runbook_url: http://localhost:8080/docs/alerts.html#a-standby-is-behind
+
   - name: ottla-sql
     rules:
       - alert: OttlaSqlQueryStopped
