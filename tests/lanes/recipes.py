@@ -55,6 +55,7 @@ def kafka():
         "kafka-storage.sh": java + [broker, "kafka.tools.StorageTool"],
         "kafka-server-start.sh": java + [broker, "kafka.Kafka"],
         "connect-distributed.sh": java + [connect, "org.apache.kafka.connect.cli.ConnectDistributed"],
+        "connect-mirror-maker.sh": java + [connect, "org.apache.kafka.connect.mirror.MirrorMaker"],
     })
 
 
