@@ -49,7 +49,6 @@ mod kafka_segments_tests;
 mod leader_news;
 mod loads;
 pub(crate) mod local;
-mod lost_majority;
 mod markers;
 mod members;
 mod metrics;
@@ -71,6 +70,7 @@ pub(crate) mod rig;
 mod security;
 mod shards;
 mod sharing;
+mod sites;
 mod status;
 mod stopping;
 mod store_checks;
@@ -177,6 +177,8 @@ pub struct Broker {
     /// Logs whose new replica waits until the folder of the old one is deleted.
     postponed: SortedSet<LogId>,
     balancing: balancer::Balancing,
+    /// With `ottla.rebuild.lost.site`: when to name the replicas that still wait.
+    rebuild_told_until: Option<Instant>,
     /// For the operator's log, until the shell takes them.
     notices: Notices,
     /// Brokers to which this one has connections.

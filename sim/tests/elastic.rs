@@ -11,6 +11,7 @@ mod folders;
 mod full_disks;
 mod growth;
 mod in_sync;
+mod racks;
 mod stops;
 
 use ottla_core::broker::{Balancer, Upkeep};
@@ -207,8 +208,8 @@ fn a_replica_moves_off_a_broker_that_never_comes_back() {
 #[test]
 fn the_balancer_moves_replicas_only_when_it_is_on() {
     for (balancer, expected) in [(Balancer::Suggest, [1, 1, 1, 1]), (Balancer::On, [0, 1, 2, 3])] {
-        let mut cluster = Cluster::with(Upkeep { balancer, ..Upkeep::default() }, 4, &[1], &[]);
-        cluster.0.advance(30_000);
+        let mut cluster = Cluster::with(Upkeep { balancer, ..Upkeep::default() }, 4, &[1], &[("ottla.balancer.enable", "true")]);
+        cluster.0.advance(100_000);
         let mut brokers: Vec<i32> = cluster.partitions().into_iter().flat_map(|one| one.replica_nodes).collect();
         brokers.sort_unstable();
         assert_eq!(brokers, expected);

@@ -3,9 +3,8 @@
 
 use super::Broker;
 use super::told::Told;
-use crate::api::in_sync::{in_sync, is_short};
+use crate::api::in_sync::in_sync;
 use crate::ids::{Index, LogId, Term};
-use crate::mutant::Mutant;
 use crate::output::Outputs;
 use crate::partition::{AppendEnd, Appended};
 use crate::protocol::ErrorCode;
@@ -40,22 +39,20 @@ impl Broker {
         let mut given_up = Vec::new();
         let mut released = Vec::new();
         if partition.wants_more_than_quorum(raft.members()) {
-            let (cluster, replicas_min) = (self.local.controller.state(), partition.replicas_min());
-            let racks_min = if self.config.mutant.is(Mutant::OneRackAcknowledges) { 1 } else { partition.racks_min() };
+            let replicas_min = partition.replicas_min();
             let mut first = partition.acks.first_uncommitted();
             index = Index(0);
             // Entries are held in order, so those that may go are a prefix; it is short, one per request in flight.
             while let Some(next) = first
                 && next <= committed
                 && raft.replicas_holding(next) >= replicas_min
-                && (racks_min <= 1 || cluster.racks_among(raft.voters_holding(next)) >= racks_min)
             {
                 index = next;
                 first = partition.acks.next_uncommitted(next);
             }
             let is_waiting = first.is_some_and(|next| next <= committed);
-            let is_hopeless =
-                is_waiting && is_short(cluster, partition, in_sync(cluster, raft, now, self.settings.replica_lag_time_max_ms));
+            let is_hopeless = is_waiting
+                && in_sync(self.local.controller.state(), raft, now, self.settings.replica_lag_time_max_ms).len() < replicas_min;
             is_gated = is_waiting && !is_hopeless;
             partition.acks.release_committed(index, &mut released);
             partition.acks.release_written(committed, &mut released);

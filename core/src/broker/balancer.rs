@@ -152,6 +152,8 @@ impl Broker {
                 usage.rates = measured.rates;
                 usage.may_reorder = measured.is_ripe() && !self.is_left_alone(known.log_id);
                 usage.may_move = usage.may_reorder && !self.balancing.resting_until.contains_key(&known.log_id);
+                // A new replica would never catch up.
+                usage.may_move &= usage.rates[0] < self.config.upkeep.balancer_rate / MOVES_AT_ONCE as u64;
                 usage.has_leader_rack = topic.configs.contains_key(LEADER_RACK);
                 usages.push(usage);
                 loads.push(Load {

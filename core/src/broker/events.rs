@@ -52,6 +52,7 @@ impl Broker {
                 let is_handed_over = is_ours && self.local.replicas.group(log_id).is_some_and(RaftGroup::is_handed_over);
                 self.replica_news.note(log_id, ReplicaChange::Leader { leader, term, is_handed_over });
                 self.lose_earlier(now, log_id, term, is_ours, out);
+                self.demand_racks(log_id);
                 self.verification.leadership_changed(log_id);
                 self.look_at_coordinator(now, log_id, out);
                 self.look_at_deletions(now, out);
@@ -244,6 +245,11 @@ impl Broker {
     }
 
     fn cluster_change(&mut self, now: Now, change: ClusterChange, out: &mut Outputs) {
+        if let ClusterChange::BrokerChanged { broker } = change
+            && self.cluster().rack_of(broker).is_some()
+        {
+            self.renew_racks(broker);
+        }
         match change {
             ClusterChange::ControllersChanged(_)
             | ClusterChange::PartitionsCreated { .. }
@@ -298,6 +304,7 @@ impl Broker {
                 let partition = self.local.partitions.add(Partition::new(place, log_id, label, factor, settings, rules));
                 partition.factor = factor;
                 let rules = *partition.rules();
+                self.demand_racks(log_id);
                 self.note_import(log_id);
                 self.note_intake(topic, &rules);
             }
@@ -359,6 +366,7 @@ impl Broker {
                 self.note_intake(topic, &rules);
                 self.local.replicas.set_segment_bytes(log_id, segment_bytes);
                 self.local.replicas.set_segment_ms(log_id, segment_ms);
+                self.demand_racks(log_id);
                 // With a lower min.insync.replicas, waiting batches may be acknowledged.
                 self.release_gated(now, out);
             }

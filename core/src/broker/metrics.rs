@@ -199,8 +199,11 @@ impl Broker {
             let here = self.local.partitions.get(partition.log_id);
             let Some((here, raft)) = here.zip(self.local.replicas.group(partition.log_id)) else { continue };
             traffic.get_or_insert_default().add(here.traffic);
-            let in_sync = raft.in_sync(now, self.settings.replica_lag_time_max_ms).iter().filter(|id| is_live(id)).count();
-            let replica = ReplicaMetrics::of(&topic.name, number, here, raft, in_sync);
+            let mut live = raft.in_sync(now, self.settings.replica_lag_time_max_ms);
+            live.retain(|id| is_live(id));
+            let in_sync = live.len();
+            let mut replica = ReplicaMetrics::of(&topic.name, number, here, raft, in_sync);
+            replica.is_under_min_in_sync |= replica.is_leader && crate::api::in_sync::is_short(self.cluster(), here, live);
             metrics.replicas += 1;
             metrics.leaders += usize::from(replica.is_leader);
             metrics.under_replicated += usize::from(replica.is_under_replicated);

@@ -250,6 +250,7 @@ impl Found {
             voters_checked: None,
             postponed: SortedSet::new(),
             balancing: Default::default(),
+            rebuild_told_until: None,
             notices: Default::default(),
             peers_up: crate::sorted::SortedSet::new(),
             stopping: Stopping::default(),

@@ -48,8 +48,9 @@ impl Broker {
                 let Some(leader) = self.local.leaders.get(log_id).and_then(|known| known.leader) else { continue };
                 let mut own =
                     Rates { leader: lists.rate(LEADER, log_id, leader), follower: lists.rate(FOLLOWER, log_id, learner) };
-                let is_balanced =
-                    upkeep.balancer == Balancer::On || self.balancer() == Balancer::On && !self.is_left_alone(log_id);
+                let is_by_hand =
+                    self.is_left_alone(log_id) || assignment.removing().any(|broker| !cluster.takes_replicas(broker));
+                let is_balanced = upkeep.balancer == Balancer::On || self.balancer() == Balancer::On && !is_by_hand;
                 if own == Rates::default() && is_balanced && !assignment.origin.contains(&learner) {
                     own = Rates { leader: Some(upkeep.balancer_rate), follower: Some(upkeep.balancer_rate) };
                 }

@@ -29,7 +29,7 @@ impl Broker {
         self.tell_folder_rules(out);
         self.spread_offline(now);
         self.rest_partitions();
-        self.force_recalls();
+        self.force_recalls(now);
         self.relieve_full_disks(now);
         self.reload_repaired(now, out);
         self.expire_producers(now);

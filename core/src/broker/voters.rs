@@ -83,8 +83,9 @@ impl Broker {
             return next.filter(|_| is_promotion || self.cluster().racks_among(raft.voters_holding_earlier_entries()) >= wanted);
         }
         next.or_else(|| {
-            let is_due =
-                partition?.settings().unclean_leader_election && replicas.timeouts_without_leader(raft)? >= UNCLEAN_TIMEOUTS;
+            let is_due = partition?.settings().unclean_leader_election
+                && racks_min <= 1
+                && replicas.timeouts_without_leader(raft)? >= UNCLEAN_TIMEOUTS;
             (is_due && self.cluster().unclean_leader(raft.id()) == Some(self.config.broker))
                 .then_some(NextChange::Ask(VoterChange::Unclean))
         })

@@ -262,16 +262,16 @@ impl Partition {
         usize::try_from(self.settings.min_insync_replicas).unwrap_or(1).clamp(1, self.factor.max(1))
     }
 
-    /// In how many racks voters must hold a batch for acks=all.
+    /// In how many racks voters must hold a batch before it is committed.
     #[must_use]
     pub fn racks_min(&self) -> usize {
         self.settings.min_insync_racks
     }
 
-    /// Whether a commit alone is not enough for acks=all, because of min.insync.replicas or min.insync.racks.
+    /// Whether a commit alone is not enough for acks=all because min.insync.replicas is above a majority.
     #[must_use]
     pub fn wants_more_than_quorum(&self, members: &Members) -> bool {
-        self.replicas_min() > majority(members.settled_voters().count()) || self.racks_min() > 1
+        self.replicas_min() > majority(members.settled_voters().count())
     }
 }
 

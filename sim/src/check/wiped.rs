@@ -50,10 +50,9 @@ impl Watch {
         watched.forget_life();
     }
 
-    /// A whole site with a majority is gone. Of the committed entries, only those bind that a remaining broker has. The clients'
-    /// history judges the others.
+    /// A whole site with a majority is gone. Of the metadata's committed entries, only those bind that a remaining broker has.
     pub(crate) fn lost_majority(&mut self) {
-        for (log_id, truth) in &mut self.truth {
+        for (log_id, truth) in self.truth.iter_mut().filter(|(log_id, _)| **log_id == LogId::CONTROLLER) {
             let is_left = |(index, (entry, _)): &(u64, &(_, _))| {
                 self.nodes.iter().any(|node| node.lost.is_none() && node.holds(*log_id, Index(*index), entry))
             };

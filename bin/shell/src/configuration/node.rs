@@ -4,6 +4,8 @@
 //! The names and defaults of the settings come from Kafka's `KafkaConfig`. Unlike Kafka, Ottla reads `cluster.id` from the
 //! configuration. If it is not set, the broker derives the id from the voters of the controller quorum.
 
+mod background;
+
 use super::address::{Address, Listener};
 use super::authorization::read_authorization;
 use super::cluster_secret::read_secret;
@@ -16,7 +18,7 @@ use super::own::{BALANCER, BALANCER_RATE, CLUSTER_ID, DISK_RESERVE, METRICS_LIST
 use super::protocol_map::{PROTOCOL_MAP, ProtocolMap};
 use super::sasl::login_faults;
 use super::{Finding, ListenerSettings, Protocol, id_text};
-use ottla_core::broker::{Balancer, RaftSettings, Upkeep};
+use ottla_core::broker::{RaftSettings, Upkeep};
 use ottla_core::config::broker_setting;
 use ottla_core::controller::Profile;
 use ottla_core::ids::BrokerId;
@@ -200,6 +202,15 @@ impl NodeConfiguration {
         let (_, peers) = listeners?;
         let peers_name = reader.peers_name();
         let as_voter = voters.iter().flatten().find(|(id, _)| Some(*id) == broker);
+        if rebuilds_site == Some(true) && as_voter.is_some() && voters.iter().flatten().count() == 1 {
+            let name = super::own::REBUILD;
+            reader.note(
+                name,
+                format!(
+                    "{name}: the only controller would start a new cluster. Name the other controllers, or restore a backup."
+                ),
+            );
+        }
         // A first controller of a dynamic quorum may have another address or role by now.
         let as_voter = as_voter.filter(|(_, address)| address.is_none() || reader.filled("controller.quorum.voters").is_some());
         let address = as_voter.and_then(|(_, address)| address.clone()).or(own?).filter(|_| peers.is_some());
@@ -338,25 +349,6 @@ impl<'a> Reader<'a> {
 
     fn has_role(&self, role: &str) -> bool {
         self.filled("process.roles").is_none_or(|roles| roles.split(',').any(|named| named.trim() == role))
-    }
-
-    fn upkeep(&mut self) -> Option<Upkeep> {
-        let default = Upkeep::default();
-        let shrinks = self.choice(SHRINK, default.shrinks, "true or false", |text| text.parse().ok());
-        let modes = [("auto", Balancer::Off), ("off", Balancer::Off), ("suggest", Balancer::Suggest), ("on", Balancer::On)];
-        let mode = |text: &str| modes.iter().find(|(name, _)| *name == text).map(|(_, mode)| *mode);
-        let balancer = self.choice(BALANCER, default.balancer, "auto, off, suggest or on", mode);
-        let rate = self
-            .choice(BALANCER_RATE, default.balancer_rate, "a number above 0", |text| text.parse().ok().filter(|rate| *rate > 0));
-        Some(Upkeep { shrinks: shrinks?, balancer: balancer?, balancer_rate: rate? })
-    }
-
-    fn scrub(&mut self) -> Option<ScrubRules> {
-        let default = ScrubRules::default();
-        let rate = self.choice(SCRUB_RATE, default.bytes_per_second, "a number of bytes, 0 or more", |text| text.parse().ok());
-        let pause_ms = self
-            .choice(SCRUB_PAUSE, default.pause_ms, "a number, 1000 or more", |text| text.parse().ok().filter(|ms| *ms >= 1000))?;
-        Some(ScrubRules { bytes_per_second: rate?, first_ms: default.first_ms.min(pause_ms), pause_ms })
     }
 
     fn choice<T>(&mut self, name: &str, default: T, legal: &str, parse: impl Fn(&str) -> Option<T>) -> Option<T> {

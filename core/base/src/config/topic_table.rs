@@ -69,7 +69,7 @@ pub static SCHEMA_SETTINGS: [Setting; 4] = [
 #[rustfmt::skip]
 pub static OWN_TOPIC_SETTINGS: &[Setting] = &[
     rw(IMPORT_SETTING, Text, "").used("The source of a topic that is being restored or adopted. The topic refuses producers, and its retention and compaction pause. Only the commands set and remove it."),
-    rw(MIN_INSYNC_RACKS, Int, "1").at_least(1).used("Number of racks in which acks=all needs a record on disk. `ottla config set --all-brokers` sets its default; a broker's file can't."),
+    rw(MIN_INSYNC_RACKS, Int, "1").between(1, 2).used("1 or 2: the racks in which a record must be on disk before acks=all succeeds and consumers get it. `ottla config set --all-brokers` sets its default; a broker's file can't."),
     rw(LEADER_RACK, Text, "").used("The controller makes a replica in this rack the preferred leader of each partition that has one."),
     rw(TOPIC_BALANCER, Boolean, "true").used("Whether the balancer may move the topic's partitions. Unless you set it, the balancer moves only those whose replicas no person has chosen."),
 ];

@@ -54,6 +54,7 @@ pub(super) fn check_settings(state: &ClusterState, before: &Values, after: &Valu
     {
         return Err(not_finalized(ErrorCode::InvalidConfig));
     }
+
     match new(LEADER_RACK).filter(|rack| !state.brokers().any(|broker| broker.registration.rack.as_ref() == Some(rack))) {
         Some(rack) => {
             Err(Refusal::new(ErrorCode::InvalidConfig, format!("{LEADER_RACK}: no broker has the broker.rack {rack:?}.")))

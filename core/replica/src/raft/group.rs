@@ -32,6 +32,7 @@ mod next_change;
 mod only_voter;
 mod probing;
 mod promises;
+mod racks;
 mod ready;
 mod report;
 mod room;
@@ -210,6 +211,8 @@ pub struct RaftGroup {
     is_open: bool,
     /// A lost majority has asked this learner for its log, which may be the longest. Until it hears of a leader.
     is_called: bool,
+    /// The number of this replica's rack, if a commit needs two racks.
+    rack: Option<u8>,
     /// Which of its promises the replica knows.
     promises: Promises,
     /// Voters that knew nothing either when this replica was born, with the ids of their data folders.
@@ -302,6 +305,7 @@ impl RaftGroup {
             is_serving: false,
             is_open: false,
             is_called: false,
+            rack: None,
             promises: start.promises,
             born_with: start.born_with.into(),
             opens_at: 0,

@@ -2,7 +2,7 @@
 
 use crate::client::topics::{Partition, Topic};
 use crate::client::{Client, Failure, Target};
-use ottla_core::config::MIN_INSYNC_RACKS;
+use ottla_core::config::{MIN_INSYNC_RACKS, TOPIC_BALANCER};
 use ottla_core::controller::outage::{is_one_rack_enough, spread};
 use ottla_core::protocol::Text;
 use ottla_core::protocol::messages::describe_cluster::DescribeClusterRequest;
@@ -18,6 +18,8 @@ pub struct Layout {
     /// A partition lacks its `min_isr` if the user may not read the settings.
     pub topics: Vec<Topic>,
     racks_min: BTreeMap<Text, usize>,
+    /// The topics with `ottla.balancer.enable=false`.
+    pub fixed: Vec<Text>,
 }
 
 impl Layout {
@@ -29,6 +31,7 @@ impl Layout {
             racks: brokers.into_iter().map(|broker| (broker.broker_id, broker.rack)).collect(),
             topics: Vec::new(),
             racks_min: BTreeMap::new(),
+            fixed: Vec::new(),
         })
     }
 
@@ -38,7 +41,7 @@ impl Layout {
         let allowed = topics.iter().filter(|topic| topic.operations.contains(&Operation::DescribeConfigs));
         let answers = client.configs_of_topics(
             &Vec::from_iter(allowed.map(|topic| topic.name.as_str())),
-            &[MIN_ISR.into(), MIN_INSYNC_RACKS.into()],
+            &[MIN_ISR.into(), MIN_INSYNC_RACKS.into(), TOPIC_BALANCER.into()],
         )?;
         let [minimums, racks_min] = [MIN_ISR, MIN_INSYNC_RACKS].map(|name| -> BTreeMap<Text, usize> {
             let values =
@@ -48,7 +51,10 @@ impl Layout {
         for topic in &mut topics {
             topic.partitions.iter_mut().for_each(|partition| partition.min_isr = minimums.get(&topic.name).copied());
         }
-        Ok(Layout { topics, racks_min, ..self })
+        let fixed = answers
+            .into_iter()
+            .filter(|it| it.configs.iter().any(|one| one.name == TOPIC_BALANCER && one.value.as_deref() == Some("false")));
+        Ok(Layout { topics, racks_min, fixed: fixed.map(|it| it.resource_name).collect(), ..self })
     }
 
     pub fn rack_of(&self, broker: i32) -> Option<&str> {

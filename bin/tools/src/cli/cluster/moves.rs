@@ -1,10 +1,12 @@
 //! `ottla cluster drain` and `balance`: plan partition reassignments, start them, and wait for them. Reassignments in progress
 //! continue if the command exits.
 
+use super::layout::Layout;
 use crate::cli::output::{Cell, Report, Section};
 use crate::cli::{Failed, Print, Reach};
 use crate::client::{Client, Failure, Resource, Target};
 use ottla_core::controller::balancer::{Load, Move, Planner};
+use ottla_core::controller::outage::spread;
 use ottla_core::ids::BrokerId;
 use ottla_core::protocol::messages::describe_log_dirs::DescribeLogDirsRequest;
 use ottla_core::sorted::SortedMap;
@@ -33,7 +35,9 @@ pub struct Moving {
 impl Moving {
     pub(super) fn balance(&self) -> Result<(), Failed> {
         let client = &mut self.reach.client();
-        let moves = self.planner(client)?.over_racks().balance(usize::MAX);
+        let mut moves = self.planner(client)?.over_racks().balance(usize::MAX);
+        let fixed = Layout::of_brokers(client)?.with_topics(client)?.fixed;
+        moves.retain(|planned| fixed.iter().all(|name| name.as_str() != planned.from.topic));
         self.show(&moves)?;
         if !self.dry_run && !moves.is_empty() {
             self.carry_out(client, &moves)?;
@@ -52,6 +56,7 @@ impl Moving {
             })
         };
         let mut moves = plan(client)?;
+        need_racks(client, &moves)?;
         let is_online = client.address(broker).is_ok();
         if moves.is_empty() && !is_online {
             return Err(Failed(format!(
@@ -118,6 +123,22 @@ impl Moving {
         let mut report = Report::default();
         report.add(section);
         self.print.report(&report)
+    }
+}
+
+/// The controller would refuse these moves only after the cordon.
+fn need_racks(client: &mut Client, moves: &[Move]) -> Result<(), Failed> {
+    let layout = Layout::of_brokers(client)?.with_topics(client)?;
+    let racks = |brokers: &[BrokerId]| spread(brokers.iter().filter_map(|broker| layout.rack_of(broker.0))).0.max(1);
+    match moves
+        .iter()
+        .find(|it| racks(&it.target) < racks(&it.from.replicas).min(layout.racks_min(&it.from.topic.as_str().into())))
+    {
+        Some(Move { from, .. }) => Err(Failed(format!(
+            "{}-{} has min.insync.racks=2, and would be in one rack; add a broker first",
+            from.topic, from.partition
+        ))),
+        None => Ok(()),
     }
 }
 

@@ -22,6 +22,7 @@ const CATCH_UP_APPENDS: usize = 4;
 
 impl RaftGroup {
     pub(super) fn impose_timeout(&mut self, config: &ReplicasConfig) {
+        self.impose_racks();
         let least = config.raft.election_ticks;
         let raft = &mut self.node.raw().raft;
         let reasons = (raft.term, raft.state, self.retry);

@@ -38,6 +38,8 @@ pub(super) struct Contact {
     pub headroom: Headroom,
     /// Whether it is full, and the leader has refused records because of that.
     pub blocks_records: Cell<bool>,
+    /// See `racks.rs`.
+    pub rack: u8,
 }
 
 /// The state that a replica keeps beside its members.
@@ -75,21 +77,6 @@ impl RaftGroup {
     #[must_use]
     pub fn members(&self) -> &Members {
         &self.members
-    }
-
-    /// Leader only: the voters that have this entry on disk, and one of this term. So no log without the entry counts as longer.
-    pub fn voters_holding(&self, index: Index) -> impl Iterator<Item = BrokerId> {
-        let holds = move |last: Index| {
-            last >= index
-                && last.0 + 1 >= self.log().first_index().0
-                && self.log().term(last.min(self.log().last_index())) == self.term()
-        };
-        self.members.voters().filter(move |voter| holds(self.matched(*voter)))
-    }
-
-    /// Leader only: the voters that have all entries from before the last change of the members.
-    pub fn voters_holding_earlier_entries(&self) -> impl Iterator<Item = BrokerId> {
-        self.voters_holding(self.membership.covers)
     }
 
     /// Whether no other replica votes.
@@ -206,6 +193,7 @@ impl RaftGroup {
                 confirmed: (Term(0), 0),
                 headroom: Headroom::PLENTY,
                 blocks_records: Cell::new(false),
+                rack: 0,
             }));
         }
     }

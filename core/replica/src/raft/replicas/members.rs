@@ -18,6 +18,14 @@ impl Replicas {
         self.touch(log_id);
     }
 
+    /// With numbers for the racks of its members, a log commits only entries that are in two of them.
+    #[doc(hidden)]
+    pub fn demand_racks(&mut self, log_id: LogId, rack_of: Option<&dyn Fn(BrokerId) -> u8>) {
+        if self.groups.get_mut(&log_id).is_some_and(|group| group.demand_racks(rack_of)) {
+            self.touch(log_id);
+        }
+    }
+
     /// Another replica has sent its members.
     pub(super) fn members_message(&mut self, now: Now, from: BrokerId, mut body: Bytes) {
         let Some((log_id, members)) = body.try_get_u64_le().ok().map(LogId).zip(Members::decode(&mut body)) else {

@@ -1,0 +1,69 @@
+//! Tests the settings of topics that span racks, and the balancer beside them. Brokers 1 and 2 are in rack a, and 3 and 4 in rack b.
+
+use super::{Cluster, TOPIC};
+use ottla_core::broker::{Balancer, Upkeep};
+use ottla_core::protocol::ErrorCode;
+use ottla_sim::Shape;
+
+const TWO_RACKS: &[(&str, &str)] = &[("min.insync.racks", "2")];
+
+fn cluster(balancer: Balancer, partitions: i32, replicas: &[i32], settings: &[(&str, &str)]) -> Cluster {
+    let (racks, upkeep) = (["c", "a", "a", "b", "b"].map(str::to_owned).into(), Upkeep { balancer, ..Upkeep::default() });
+    Cluster::of(
+        Shape { founders: 1, racks, upkeep, raft: Default::default(), ..Shape::calm(5, 1) },
+        partitions,
+        replicas,
+        settings,
+    )
+}
+
+#[test]
+fn one_rack_acknowledges_nothing_if_all_brokers_demand_two() {
+    let mut cluster = cluster(Balancer::Off, 1, &[1, 2, 3], &[]);
+    cluster.set_on_all_brokers("min.insync.racks", "2");
+    cluster.0.isolate(3);
+    assert_eq!(cluster.write_after(100), None);
+    cluster.0.advance(35_000);
+    assert_eq!(cluster.produce(10), Some(Err(ErrorCode::NotEnoughReplicas.code())));
+    cluster.set_on_all_brokers("min.insync.racks", "1");
+    assert_eq!(cluster.write_after(100), Some(2));
+}
+
+#[test]
+fn a_move_must_keep_the_racks() {
+    let mut cluster = cluster(Balancer::Off, 1, &[1, 2, 3], TWO_RACKS);
+    assert_eq!(cluster.reassign(Some(&[1, 2])), ErrorCode::InvalidConfig.code());
+    assert_eq!(cluster.reassign(Some(&[1, 2, 4])), 0);
+    assert_eq!((cluster.write_after(3_000), cluster.in_sync()), (Some(1), vec![1, 2, 4]));
+}
+
+#[test]
+fn a_rack_keeps_its_old_replica_until_the_new_one_has_all_records() {
+    let mut cluster = cluster(Balancer::Off, 1, &[1, 2, 3], TWO_RACKS);
+    let log_id = cluster.0.log_id(TOPIC, 0).unwrap();
+    cluster.reassign(Some(&[1, 2, 4]));
+    while cluster.0.broker(1).unwrap().members(log_id).unwrap().voters().count() < 4 {
+        cluster.0.advance(1);
+    }
+    cluster.0.cut(1, 4);
+    assert_eq!(cluster.write(10), Some(1));
+    cluster.0.advance(5_000);
+    assert!(cluster.0.has_log(3, log_id));
+    cluster.0.heal();
+    assert_eq!((cluster.write_after(5_000), cluster.0.has_log(3, log_id)), (Some(2), false));
+}
+
+#[test]
+fn leaders_go_to_their_rack() {
+    let mut cluster = cluster(Balancer::Off, 2, &[1, 3, 4], &[("ottla.leader.rack", "b")]);
+    cluster.0.advance(25_000);
+    assert_eq!(Vec::from_iter(cluster.partitions().iter().map(|it| it.leader_id)), [3, 4]);
+}
+
+#[test]
+fn the_balancer_leaves_assigned_replicas_alone() {
+    let mut cluster = cluster(Balancer::On, 4, &[1], &[]);
+    cluster.0.bounce(0);
+    cluster.0.advance(100_000);
+    assert!(cluster.partitions().iter().all(|it| it.replica_nodes == [1]));
+}
