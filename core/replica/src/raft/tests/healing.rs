@@ -415,6 +415,8 @@ fn a_scrub_waits_for_a_row_that_is_being_written() {
         assert!(cluster.propose(0));
         cluster.engine(0).scrub_now();
         cluster.end_round(0);
+        // With the higher seeds, that is longer than the scrubber waits at once.
+        (0..seed * 20).for_each(|_| cluster.wait(50));
         cluster.pass(500);
         assert_eq!(cluster.engine(0).healing_totals().found, 1, "seed {seed}");
     }

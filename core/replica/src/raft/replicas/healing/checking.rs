@@ -122,7 +122,7 @@ impl Replicas {
                 if now.monotonic < *check.waits_until.get_or_insert(now.monotonic.plus_ms(WRITE_WAIT_MS)) {
                     self.healing.scrubber.go_on_with(check);
                 } else {
-                    self.healing.scrubber.put_off(Check { waits_until: None, ..check });
+                    self.healing.scrubber.put_off(Check { waits_until: None, chain: None, ..check });
                 }
                 return false;
             }

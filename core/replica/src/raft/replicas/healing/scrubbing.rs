@@ -9,6 +9,7 @@ use crate::ids::{Index, LogId, Offset};
 use crate::mutant::Mutant;
 use crate::raft::damage::{HealingNews, ScrubPass, ScrubRules};
 use crate::random::keyed_below;
+use crate::sorted::SortedSet;
 use crate::time::{Instant, Now};
 use std::collections::VecDeque;
 
@@ -38,6 +39,7 @@ struct Pass {
     current: Option<LogId>,
     /// The files whose last row is not written yet. The pass does not end without them.
     put_off: VecDeque<Check>,
+    retried: SortedSet<LogId>,
     /// When the next read may begin. `None` if the operator waits for the pass.
     read_at: Option<Instant>,
 }
@@ -109,8 +111,14 @@ impl Replicas {
         logs.rotate_left(usize::try_from(first).expect("at most the length"));
         let bytes_total = self.groups().map(|group| group.log().bytes()).sum();
         self.healing.totals.scrubbing = Some(ScrubPass { number, bytes_total, ..ScrubPass::default() });
-        self.healing.scrubber.pass =
-            Some(Pass { logs, checks: VecDeque::new(), current: None, put_off: VecDeque::new(), read_at });
+        self.healing.scrubber.pass = Some(Pass {
+            logs,
+            checks: VecDeque::new(),
+            current: None,
+            put_off: VecDeque::new(),
+            retried: SortedSet::new(),
+            read_at,
+        });
         self.healing.scrubber.is_alarmed = false;
         self.healing.tell(HealingNews::ScrubBegun(bytes_total));
         self.meta.renew();
@@ -149,6 +157,13 @@ impl Replicas {
         if pass.checks.is_empty()
             && let Some(check) = pass.put_off.pop_front()
         {
+            if pass.read_at.is_some() && !pass.retried.insert(check.log_id) {
+                // Nobody waits for this pass. It does not count, and must not keep the next one from the other logs.
+                let healing = &mut self.healing;
+                (healing.scrubber.pass, healing.scrubber.rests_since, healing.totals.scrubbing) =
+                    (None, Some(now.monotonic), None);
+                return None;
+            }
             // The comparison has left the row out too.
             pass.current = Some(check.log_id);
             pass.checks.push_back(check);
