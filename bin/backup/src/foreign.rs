@@ -21,6 +21,8 @@ pub(crate) struct Findings {
     pub doubts: BTreeSet<String>,
     /// Whether a broker has ever found one. The operator may have deleted the name of its partition.
     pub has_history: bool,
+    /// Whether the settings name any partition, also of a deleted topic.
+    pub names_any: bool,
 }
 
 /// The topic and the partition of such a sentence. Manifests keep the sentences, so their beginning must not change.
@@ -42,7 +44,8 @@ impl Cluster {
     pub(crate) async fn findings(&mut self, topics: impl IntoIterator<Item = &Topic>) -> Result<Findings> {
         let settings = self.client.configs_async(&Resource { kind: Resource::BROKER, name: String::new() }, &[]).await?;
         let names: BTreeSet<String> = settings.iter().map(|it| it.name.to_string()).collect();
-        let mut findings = Findings { has_history: names.contains(COMPARE_ALL_SETTING), ..Findings::default() };
+        let names_any = names.iter().any(|name| name.starts_with("backup.re"));
+        let mut findings = Findings { names_any, has_history: names.contains(COMPARE_ALL_SETTING), ..Findings::default() };
         for at in topics.into_iter().flat_map(Topic::partitions) {
             let is_tied = names.contains(&replicas_differ_setting(&at.topic, at.partition));
             findings.doubts.extend(is_tied.then(|| tie(&at)));

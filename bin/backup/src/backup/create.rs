@@ -80,10 +80,11 @@ impl Create {
         }
         let owner = cluster.identified_owner().await?;
         let copier = if self.full { Copier::full(repository).await } else { Copier::incremental(repository).await }?;
-        // Other backups of the place may have topics that this one leaves out.
-        let all = Vec::from_iter(cluster.topics(&Selection::default()).await?.into_values());
-        repository.doubt_all(&cluster.findings(&all).await?.misread, &all).await?;
         let chosen = self.topics(cluster).await?;
+        if chosen.is_empty() && !cluster.topics(&self.selection).await?.is_empty() {
+            return Err("all topics are still being adopted, as in a standby; back up their source".into());
+        }
+        repository.doubt_all(cluster, &chosen).await?;
         let Findings { misread, mut doubts, .. } = cluster.findings(&chosen).await?;
         copier.distrust(&misread, &chosen);
         let (topics, Cut { mut groups, time_ms, .. }) = self.copy_to_a_cut(cluster, &copier).await?;
@@ -114,7 +115,7 @@ impl Create {
         let later = cluster.findings(&topics).await?;
         doubts.extend(later.doubts);
         manifest.lacks.extend(doubts);
-        repository.doubt_all(&(&misread | &later.misread), &topics).await?;
+        repository.doubt_all(cluster, &topics).await?;
         if let Some(at) = later.misread.difference(&misread).next() {
             return Err(
                 format!("a broker has found a batch of another partition in {at} meanwhile; run the command again").into()

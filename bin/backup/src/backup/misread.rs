@@ -11,6 +11,7 @@ use super::manifest::Manifest;
 use super::repository::Repository;
 use crate::cluster::Cluster;
 use crate::error::Result;
+use crate::progress::warn;
 use crate::topics::Topic;
 use ottla_client::TopicPartition;
 use ottla_core::api::backup::read_again_setting;
@@ -55,23 +56,35 @@ impl Repository {
         let present = self.names_in(&format!("{}/{id}", folder())).await?;
         let marked = marks(id, manifest.topics.iter().map(|saved| &saved.topic)).filter(|(name, _)| present.contains(name));
         manifest.lacks.extend(marked.map(|(_, at)| {
-            format!("records of {at} may be wrong: a later backup was warned of a batch of another partition; use the newest one")
+            format!(
+                "records of {at} may be wrong: a later backup was warned of a batch of another partition; back the topic up again"
+            )
         }));
         Ok(manifest)
     }
 
-    /// Marks these partitions in all backups. Needs the lock.
-    pub(super) async fn doubt_all(&self, misread: &BTreeSet<TopicPartition>, topics: &[Topic]) -> Result<()> {
-        if misread.is_empty() {
+    /// Marks the cluster's findings in all backups. The running backup has the `chosen` topics. Needs the lock.
+    pub(super) async fn doubt_all(&self, cluster: &mut Cluster, chosen: &[Topic]) -> Result<()> {
+        if !cluster.findings([]).await?.names_any {
             return Ok(());
         }
         let present = self.names_in(&folder()).await?;
         // The newest is the one that a restore takes and the next backup builds on.
         for id in self.ids().await?.iter().rev() {
-            let missing =
-                Vec::from_iter(marks(id, topics.iter()).filter(|(name, at)| misread.contains(at) && !present.contains(name)));
-            for (name, _) in missing {
+            // It may have topics that are deleted by now, or that this run leaves out.
+            let manifest = self.read_if_sound(id).await?;
+            let topics = manifest.map_or(chosen.to_vec(), |it| it.topics.into_iter().map(|saved| saved.topic).collect());
+            let misread = cluster.findings(&topics).await?.misread;
+            for (name, at) in
+                Vec::from_iter(marks(id, topics.iter()).filter(|(name, at)| misread.contains(at) && !present.contains(name)))
+            {
                 self.store.put(&name, Vec::new()).await?;
+                let advice = if chosen.iter().any(|topic| topic.name == at.topic.as_str()) {
+                    ""
+                } else {
+                    "; this backup lacks that topic"
+                };
+                warn(format!("all earlier backups now have a gap in {at}, and --keep does not count them{advice}"));
             }
         }
         Ok(())
