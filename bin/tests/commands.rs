@@ -106,6 +106,8 @@ const FOR_PEOPLE: &[&str] = &[
     "backup delete",
     "adopt verify",
     "adopt finish",
+    "adopt promote",
+    "adopt save",
     "serve",
     "dev",
     "sql serve",

@@ -66,6 +66,7 @@ mod security_init;
 mod shards;
 mod share_tools;
 mod sql;
+mod standby;
 mod stop;
 #[cfg(target_os = "linux")]
 mod systemd;

@@ -42,6 +42,7 @@ const CREATIONS: [&str; 10] = [
 
 /// Files and folders with such calls, each with the source of its names.
 pub const CREATORS: &[(&str, &str)] = &[
+    ("bin/backup/src/adopt/standby/journal.rs", "`STANDBY_TOPIC`"),
     ("bin/backup/src/backup/job.rs", "the user's `--job`, after `_ottla-backup-`"),
     ("bin/backup/src/target.rs", "the copied cluster"),
     ("bin/client/", "the caller"),

@@ -94,6 +94,8 @@ impl Clusters {
                 stage.open.insert(name);
             }
         }
+        // A standby has no clients of its own.
+        stage.is_later &= !survey.copies().any(|copy| matches!(copy.origin(), Some(Origin::Adoption { is_standby: true, .. })));
         Ok(stage)
     }
 

@@ -214,6 +214,12 @@ impl Copier {
         let mut answers = answers.unwrap_or_else(|error| asked.into_iter().map(|(at, ..)| (at, Err(error.clone()))).collect());
         let has_batches = answers.values().flatten().any(|fetched| !fetched.batches.is_empty());
         if self.awaits_schemas && has_batches && !self.has_schemas().await {
+            if let Some(mut gate) =
+                self.gate.as_deref().map(locked).filter(|gate| gate.held.iter().any(|at| at.topic == SCHEMAS_TOPIC))
+            {
+                // The schemas wait for a checkpoint, so that has to bring these batches too.
+                gate.held.extend(answers.keys().cloned());
+            }
             answers.retain(|at, _| at.topic == SCHEMAS_TOPIC);
         }
         let mut bytes = 0;

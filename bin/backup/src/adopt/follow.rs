@@ -22,6 +22,7 @@ use std::time::Duration;
 /// The loop rests at least so long, and at least four times as long as it has worked, up to a bound.
 const REST_MIN: Duration = Duration::from_secs(2);
 const REST_MAX: Duration = Duration::from_secs(15);
+const ENDED: &str = "This cluster was promoted, and follows no source any more. A new standby needs empty data folders.";
 
 struct Follower<'a> {
     options: &'a Options,
@@ -44,6 +45,10 @@ struct Follower<'a> {
 }
 
 pub(super) async fn run(options: &Options, replication: Replication, is_standby: bool) -> Result<()> {
+    if is_standby && Journal::is_promoted(&options.reach).await? {
+        say!("{ENDED}");
+        return Ok(());
+    }
     let (acls, own_acls, unconfirmed, followed, renamed, last_line) = Default::default();
     let mut follower = Follower {
         options,
@@ -79,7 +84,7 @@ pub(super) async fn run(options: &Options, replication: Replication, is_standby:
     let (last, copied) = both(follow, async || options.threads.map(&shared, || (), copy).await).await;
     copied?;
     if let Some(standby) = follower.standby.take() {
-        say!("This cluster is no standby any more.");
+        say!("{ENDED}");
         return standby.end().await;
     }
     let replaced = last.taken.iter().filter(|it| follower.followed.contains_key(&it.name) && !follower.is_own(&last, &it.name));
@@ -144,7 +149,8 @@ impl Follower<'_> {
             or_warn("the ACLs and the records of new partitions", protected);
             let rest = match &mut self.standby {
                 Some(standby) if is_ready => {
-                    or_warn("checkpoints", standby.turn(&mut self.clusters, &survey, self.surveyed_ms).await);
+                    let outcome = standby.turn(&mut self.clusters, &survey, self.surveyed_ms).await;
+                    standby.note(outcome);
                     standby.rest
                 }
                 Some(_) => REST_MIN,
@@ -251,7 +257,9 @@ impl Follower<'_> {
                 continue;
             }
             self.followed.insert(name.clone(), survey.own_ids[name].clone());
-            warn(format!("topic {name} has stopped: {why}; {REMEDY}"));
+            let remedy =
+                if self.standby.is_some() { "delete it in the standby if you no longer need its records" } else { REMEDY };
+            warn(format!("topic {name} has stopped: {why}; {remedy}"));
         }
         for topic in survey.taken.iter().filter(|topic| !self.is_own(survey, &topic.name)) {
             let remedy = if survey.has_moved(topic) { "" } else { "; to adopt it, delete it in Ottla" };

@@ -100,7 +100,7 @@ async fn promote(it: &Rc<Simulation>) -> Verdict<Option<Ran>> {
         let ran = process::run(it, &line(it, TARGET, "promote"), fate).await;
         if ran.is_ok() {
             return Ok(Some(ran));
-        } else if ran.said.contains("have not passed their comparison: keys;") {
+        } else if ran.said.contains(": keys (not compared with the source);") {
             // Its tombstones last only 200 ms.
             it.count("doubted standbys");
             break;

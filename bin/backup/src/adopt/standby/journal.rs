@@ -64,8 +64,8 @@ pub(super) struct Checkpoint {
     /// It has all that the source had acknowledged at this time.
     pub time_ms: i64,
     pub topics: BTreeMap<String, Copied>,
-    /// The copies whose originals are deleted.
-    pub deleted: BTreeSet<String>,
+    /// The copies whose originals are deleted or left out.
+    pub stale: BTreeSet<String>,
     pub groups: Groups,
     pub settings: Vec<ResourceSettings>,
     pub quotas: Vec<Quota>,
@@ -138,11 +138,13 @@ pub(super) fn entry_of(Batch { header, bytes }: &Batch) -> Result<Option<(Entry,
         parts = [record.key, record.value].map(|part| Bytes::copy_from_slice(part.unwrap_or_default()));
         false
     });
-    match decode::<(u8, i64, Entry)>(&parts[0])? {
-        (VERSION, _, entry @ (Entry::Promoted | Entry::Forks)) => Ok(Some((entry, parts[1].clone()))),
-        (VERSION, expected, entry) => Ok((expected == header.base_offset.0).then(|| (entry, parts[1].clone()))),
-        _ => Err(format!("a later release has written {STANDBY_TOPIC}").into()),
+    // A person may have produced to the topic by mistake.
+    let Ok((version, expected, _)) = decode::<(u8, i64, serde::de::IgnoredAny)>(&parts[0]) else { return Ok(None) };
+    if version != VERSION {
+        return Err(format!("a later release has written {STANDBY_TOPIC}").into());
     }
+    let (.., entry) = decode::<(u8, i64, Entry)>(&parts[0])?;
+    Ok((expected == header.base_offset.0 || matches!(entry, Entry::Promoted | Entry::Forks)).then(|| (entry, parts[1].clone())))
 }
 
 impl Journal {
@@ -196,6 +198,11 @@ impl Journal {
         let Some(mut journal) = Journal::find(reach).await? else { return Ok(None) };
         let content = journal.read_beside_writer().await?;
         Ok((!content.is_promoted).then(|| Some(content.state?.checkpoint?.time_ms)))
+    }
+
+    pub(in crate::adopt) async fn is_promoted(reach: &Reach) -> Result<bool> {
+        let Some(mut journal) = Journal::find(reach).await? else { return Ok(false) };
+        Ok(journal.read_beside_writer().await?.is_promoted)
     }
 
     /// A running standby deletes the beginning in each turn.
@@ -265,7 +272,7 @@ mod tests {
         check::<Forks>(r#"{"A":[{"end":9,"aborted":{"1000":4}}]}"#);
         check::<State>(concat!(
             r#"{"own":{"acls":[],"users":["admin"]},"checkpoint":{"time_ms":5,"topics":{"t":{"id":"A","extents":[{"start":1,"end":9}]}},"#,
-            r#""deleted":["u"],"groups":{},"settings":[],"quotas":[],"misread":null,"doubted":["t"]}}"#
+            r#""stale":["u"],"groups":{},"settings":[],"quotas":[],"misread":null,"doubted":["t"]}}"#
         ));
     }
 }

@@ -21,17 +21,17 @@ pub(super) use self::save::Save;
 
 use self::journal::{Checkpoint, Copied, Entry, Own, State};
 use super::acls::AclChoice;
-use super::survey::{Clusters, DELETED, Options, Survey, or_nothing};
+use super::survey::{Clusters, DELETED, Options, Survey, or_nothing, origin};
 use crate::access::{acl_of, acl_row};
 use crate::backup::cut::Cut;
-use crate::cluster::Offsets;
+use crate::cluster::{Leader, Offsets};
 use crate::error::{Result, some_of};
 use crate::groups::keep_topics;
 use crate::host::{self, say};
 use crate::mutant::Mutant;
 use crate::parallel::locked;
 use crate::progress::warn;
-use crate::topics::Topic;
+use crate::topics::{Selection, Topic};
 use ottla_client::{LATEST, Resource, TopicPartition};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -40,6 +40,7 @@ use std::time::Duration;
 /// A turn rests at least so long, and so many times as long as it has paused the source's commits.
 const REST_MIN: Duration = Duration::from_millis(250);
 const REST_PER_PAUSE: u32 = 9;
+const WARNING_INTERVAL: Duration = Duration::from_secs(5);
 const PROMOTED: &str = "this cluster was promoted, so it is no standby any more";
 
 pub(super) struct Standby<'a> {
@@ -55,6 +56,10 @@ pub(super) struct Standby<'a> {
     goal: Option<Offsets>,
     /// The partitions that have lacked offsets since the last checkpoint. `None` if an earlier process may know of more.
     sparse: Option<BTreeSet<TopicPartition>>,
+    /// The leaders whose logs have continued the copies.
+    leaders: BTreeMap<TopicPartition, Leader>,
+    /// Since when no turn has succeeded, or the last warning of that.
+    failing_since: Option<Duration>,
     pub rest: Duration,
     pub is_promoted: bool,
 }
@@ -73,25 +78,43 @@ impl<'a> Standby<'a> {
             None => require_no_open_topic(survey).map(|()| Journal::create(&options.reach))?.await?,
         };
         let (gate, state, staged, goal, sparse, is_promoted) = Default::default();
-        Ok(Standby { options, gate, journal, is_of_ottla, state, staged, goal, sparse, rest: REST_MIN, is_promoted })
+        Ok(Standby {
+            options,
+            gate,
+            journal,
+            is_of_ottla,
+            state,
+            staged,
+            goal,
+            sparse,
+            leaders: BTreeMap::new(),
+            failing_since: None,
+            rest: REST_MIN,
+            is_promoted,
+        })
     }
 
     /// Completes the last checkpoint, if that is in doubt. Then gives the standby the source's ACLs and users.
     pub(super) async fn prepare(&mut self, clusters: &mut Clusters, survey: &Survey) -> Result<()> {
-        let own = self.resume(clusters).await?.own;
+        let State { own, checkpoint } = self.resume(clusters).await?;
+        let checkpoint = checkpoint.unwrap_or_default();
+        if survey.stopped.keys().any(|name| checkpoint.topics.contains_key(name))
+            && !survey.copies().any(|copy| checkpoint.has(copy))
+        {
+            return Err("the source has none of its topics any more, so it may be another cluster; promote the standby, or delete its copies".into());
+        }
         if survey.followed.is_empty() {
             return Ok(());
+        }
+        if self.is_of_ottla {
+            let users = clusters.source.users().await?;
+            clusters.target.during(survey.copies(), async |it| it.replace_users(&users, &own.users).await).await?;
         }
         let own_acls = own.acls.iter().filter_map(acl_of).collect();
         let mut copied = &clusters.target.acls().await?.unwrap_or_default() - &own_acls;
         copied.retain(|_| !Mutant::StandbyKeepsAcls.is_on());
         clusters.copy_acls(survey, &mut copied, AclChoice::default()).await?;
-        clusters.acls(survey).await?.require_followed(&own_acls)?;
-        if self.is_of_ottla {
-            let users = clusters.source.users().await?;
-            clusters.target.during(survey.copies(), async |it| it.replace_users(&users, &own.users).await).await?;
-        }
-        Ok(())
+        clusters.acls(survey).await?.require_followed(&own_acls)
     }
 
     pub(super) async fn resume(&mut self, clusters: &mut Clusters) -> Result<State> {
@@ -128,8 +151,8 @@ impl<'a> Standby<'a> {
         (self.state, self.staged) = Default::default();
         let staged = self.journal.add_state(&state).await?;
         if let Some(checkpoint) = &state.checkpoint {
-            self.journal.import(checkpoint, staged.clone(), &self.options.reach).await?;
-            locked(&self.gate).pass(checkpoint.extents());
+            let reached = self.journal.import(checkpoint, staged.clone(), &self.options.reach).await?;
+            locked(&self.gate).pass(reached);
         }
         self.journal.delete_before(staged.end).await?;
         self.state = Some(state);
@@ -144,8 +167,12 @@ impl<'a> Standby<'a> {
         if let Some((name, why)) = survey.stopped.iter().find(|(_, why)| **why != DELETED) {
             return Err(format!("topic {name} has stopped: {why}; delete it in the standby to copy it again").into());
         }
+        if let Some(topic) = survey.originals().find(|it| it.import().is_some()) {
+            return Err(format!("the source itself has not finished the restore or adoption of {}", topic.name).into());
+        }
         clusters.forget_leaders();
-        if survey.require_copies().is_err() || survey.followed.is_empty() || self.is_first_copy(clusters, survey).await? {
+        survey.require_copies()?;
+        if survey.followed.is_empty() || self.is_first_copy(clusters, survey).await? {
             return Ok(());
         }
         let mut settings = or_nothing("settings of groups", clusters.source.settings().await)?;
@@ -154,11 +181,12 @@ impl<'a> Standby<'a> {
         let originals = Vec::from_iter(survey.originals().cloned());
         self.take_gaps();
         let mut cut = self.cut(clusters, &originals).await?;
+        self.require_same_logs(clusters, &cut.extents).await?;
         self.stage(clusters, survey, &cut.extents).await?;
         cut.check_leaders(&mut clusters.source, &originals).await?;
         if self.take_gaps() && !Mutant::CheckpointIgnoresGaps.is_on() {
             // A record after the cut may have replaced a missing one, or a consumer may have deleted it after the cut.
-            return Ok(());
+            return Err("the source compacts or deletes records before the standby has them".into());
         }
         if Mutant::CheckpointHasLaterOffsets.is_on() {
             cut.groups = clusters.source.groups(crate::groups::Pending::Ignore).await?;
@@ -173,10 +201,11 @@ impl<'a> Standby<'a> {
             id: copy.id.clone(),
             extents: copy.partitions().filter_map(|at| cut.extents.get(&at).cloned()).collect(),
         };
+        let copies = clusters.target.topics(&Selection::default()).await?.into_values().filter(|it| origin(it).is_some());
         let mut next = Checkpoint {
             time_ms,
             topics: survey.copies().map(|copy| (copy.name.clone(), copied(copy))).collect(),
-            deleted: survey.stopped.keys().cloned().collect(),
+            stale: copies.map(|copy| copy.name).filter(|name| !survey.follows(name)).collect(),
             groups: cut.groups,
             settings,
             quotas,
@@ -266,6 +295,18 @@ impl<'a> Standby<'a> {
         self.journal.add(Entry::Batches { copy: copy.id.clone(), partition: at.partition }, batches).await?;
         self.state = state;
         Ok(())
+    }
+
+    /// Warns at intervals while turns fail. Single ones do in any election.
+    pub(super) fn note(&mut self, outcome: Result<()>) {
+        match (outcome, self.failing_since) {
+            (Ok(()), _) => self.failing_since = None,
+            (Err(error), Some(since)) if host::since(since) >= WARNING_INTERVAL => {
+                say!("warning: checkpoints have to wait: {error}");
+                self.failing_since = Some(host::now());
+            }
+            (Err(_), since) => self.failing_since = since.or(Some(host::now())),
+        }
     }
 
     /// A turn may have told its time after the opening.

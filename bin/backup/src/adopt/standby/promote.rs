@@ -7,18 +7,18 @@ use crate::adopt::offsets::{active_groups, marked, remove_gone, restore_final, u
 use crate::adopt::survey::{Survey, origin};
 use crate::cluster::{Cluster, Offsets};
 use crate::error::{Result, some_of};
-use crate::groups::ActiveGroups;
+use crate::groups::{ActiveGroups, keep_topics};
 use crate::host::{self, say};
 use crate::mutant::Mutant;
 use crate::parallel::Threads;
 use crate::progress::warn;
 use crate::topics::{Pair, Selection, Topic};
-use ottla_client::{Client, ClientFile};
+use ottla_client::{Client, Failure, Security};
 use ottla_core::coordinator::group::adopted::FINISH_CLIENT_ID;
 use ottla_tools::cli::output::{Report, Section};
 use ottla_tools::cli::{Print, Reach};
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::io::ErrorKind;
 use std::time::{Duration, UNIX_EPOCH};
 
 const OTHER_WAY: &str = "`ottla adopt finish --without-source` opens the copies as they are, with parts of transactions";
@@ -31,9 +31,9 @@ pub(in crate::adopt) struct Promote {
     /// Go on although a broker of the source answers. Clients that still reach the source write records that this cluster lacks.
     #[arg(long)]
     force: bool,
-    /// The file with the settings for TLS and SASL at the source. Without it, the command can't tell that a secured source runs.
-    #[arg(long, value_name = "FILE", value_parser = |path: &str| ClientFile::read(Path::new(path)))]
-    from_config: Option<ClientFile>,
+    /// Go on although some copies are deleted or in doubt. Transactions are whole only within the others, and the exit code is 1.
+    #[arg(long)]
+    skip_damage: bool,
     #[command(flatten)]
     active: ActiveGroups,
     #[command(flatten)]
@@ -60,7 +60,7 @@ impl Promote {
             return self.report(checkpoint_of(&content)?, forks, target.topics(&Selection::default()).await?.values());
         }
         // A refusal should leave the standby at work.
-        let checkpoint = usable(&content, &survey)?;
+        let (checkpoint, _) = self.usable(&content, &survey)?;
         let mut active = active_groups(target).await?;
         active.retain(|id| checkpoint.groups.contains_key(id));
         self.active.check("in the standby", &active)?;
@@ -69,7 +69,7 @@ impl Promote {
             journal.add(Entry::Promoted, &[]).await?;
         }
         let (content, survey) = (journal.read_beside_writer().await?, copies_in(target).await?);
-        let (checkpoint, copies) = (usable(&content, &survey)?, Vec::from_iter(survey.copies()));
+        let ((checkpoint, damaged), copies) = (&self.usable(&content, &survey)?, Vec::from_iter(survey.copies()));
         if !Mutant::PromotionSkipsJournal.is_on() {
             journal.import(checkpoint, content.staged.clone(), &self.reach).await?;
         }
@@ -83,18 +83,44 @@ impl Promote {
         end_at(&self.reach, self.threads, &copies, &ends).await?;
         self.open(target, finisher, checkpoint, &survey).await?;
         journal.forget_time().await?;
-        self.report(checkpoint, &forks, copies.into_iter())
+        self.report(checkpoint, &forks, copies.into_iter())?;
+        if damaged.is_empty() { Ok(()) } else { Err(format!("the topics are open, but that does not hold for {damaged}").into()) }
+    }
+
+    /// The checkpoint without the copies that are gone, and the names of those and the doubted ones.
+    fn usable(&self, content: &Content, survey: &Survey) -> Result<(Checkpoint, String)> {
+        let mut checkpoint = checkpoint_of(content)?.clone();
+        let present = BTreeSet::from_iter(survey.copies().filter(|copy| checkpoint.has(copy)).map(|copy| copy.name.as_str()));
+        let gone = checkpoint
+            .topics
+            .extract_if(.., |name, _| !present.contains(name.as_str()))
+            .map(|(name, _)| format!("{name} (deleted or opened)"));
+        let damaged = some_of(gone.chain(checkpoint.doubted.iter().map(|name| format!("{name} (not compared with the source)"))));
+        if !damaged.is_empty() && !self.skip_damage {
+            return Err(format!(
+                "these copies may differ from the checkpoint: {damaged}; --skip-damage promotes the standby anyway"
+            )
+            .into());
+        }
+        keep_topics(&mut checkpoint.groups, |name| present.contains(name));
+        Ok((checkpoint, damaged))
     }
 
     async fn require_lost_source(&self, survey: &Survey) -> Result<()> {
         let lists = survey.copies().filter_map(origin).map(|(_, addresses)| addresses);
-        let addresses = Vec::from_iter(BTreeSet::from_iter(lists.flat_map(|list| list.split(',').map(str::to_owned))));
-        let security = self.from_config.clone().unwrap_or_default().security;
-        let mut source = host::connect(Client::new(addresses, security, PROBE_PATIENCE).with_request_timeout(PROBE_PATIENCE));
-        if self.force || source.metadata_async(Some(&[])).await.is_err() {
-            return Ok(());
+        let addresses = BTreeSet::from_iter(lists.flat_map(|list| list.split(',').map(str::to_owned)));
+        for address in addresses.into_iter().filter(|_| !self.force) {
+            let client =
+                Client::new(vec![address.clone()], Security::default(), PROBE_PATIENCE).with_request_timeout(PROBE_PATIENCE);
+            // A secured broker closes the connection.
+            let closed = [ErrorKind::UnexpectedEof, ErrorKind::ConnectionReset, ErrorKind::BrokenPipe, ErrorKind::InvalidData];
+            let answer = host::connect(client).metadata_async(Some(&[])).await;
+            if !matches!(answer, Err(Failure::Unreachable { why, .. }) if !closed.contains(&why.kind())) {
+                let ways = "stop its clients and run `ottla adopt finish`, which loses nothing, or add --force";
+                return Err(format!("the source still answers at {address}; {ways}").into());
+            }
         }
-        Err("the source still answers; stop its clients and run `ottla adopt finish`, which loses nothing, or add --force".into())
+        Ok(())
     }
 
     /// Fails if another command has copied a commit beyond the checkpoint.
@@ -104,7 +130,7 @@ impl Promote {
             let mut forks = Vec::new();
             for at in copy.partitions() {
                 let start = target.retry(async |it| it.extent(&at).await).await?.start;
-                let is_checked = !checkpoint.deleted.contains(&copy.name) && !Mutant::CommitsPassTheGate.is_on();
+                let is_checked = !checkpoint.stale.contains(&copy.name) && !Mutant::CommitsPassTheGate.is_on();
                 let mut later = target.batches(&at, cut.get(&at).map_or(0, |extent| extent.end).max(start)..ends[&at]);
                 while is_checked && let Some(batch) = later.next().await? {
                     if is_commit(&batch) {
@@ -143,6 +169,10 @@ impl Promote {
             unmark(target, |_| true).await?;
             return target.open_as_they_are(&copies).await;
         }
+        // The other copies keep the offsets that they have.
+        unmark(target, |name| !checkpoint.topics.contains_key(name)).await?;
+        let followed = survey.followed.iter().filter(|pair| checkpoint.has(&pair.copy)).cloned().collect();
+        let survey = &Survey { followed, ..Survey::default() };
         self.active.check("in the standby", &remove_gone(target, groups, survey).await?)?;
         let ignored = target.import_offsets(marked(groups.clone()), &survey.followed).await?;
         self.active.check("in the standby", &ignored)?;
@@ -162,17 +192,17 @@ impl Promote {
                 lost.row(vec![topic.name.as_str().into(), number.into(), Some(fork.end).into(), fork.aborted.len().into()]);
             }
         }
-        if !checkpoint.deleted.is_empty() {
+        if !checkpoint.stale.is_empty() {
             warn(format!(
-                "the source had deleted these topics, and this cluster has kept them: {}",
-                some_of(&checkpoint.deleted)
+                "these topics have only older records, because the source had deleted them or the standby had left them out: {}",
+                some_of(&checkpoint.stale)
             ));
         }
         let mut report = Report::default();
         [summary, lost].into_iter().for_each(|section| report.add(section));
         host::report(&self.print, &report)?;
         say!(
-            "The topics are open. This cluster has all that the source had acknowledged until {time}. Later records, transactions, \
+            "The topics are open. Those that the standby followed have all that the source had acknowledged until {time}. Later records, transactions, \
              offsets, settings and ACLs may be lost. If the old site comes back, keep clients away from it, and run `ottla adopt save`."
         );
         Ok(())
@@ -192,21 +222,4 @@ async fn copies_in(target: &mut Cluster) -> Result<Survey> {
 fn checkpoint_of(content: &Content) -> Result<&Checkpoint> {
     let checkpoint = content.state.as_ref().and_then(|state| state.checkpoint.as_ref());
     Ok(checkpoint.ok_or_else(|| format!("the standby has not finished its first copy; {OTHER_WAY}"))?)
-}
-
-fn usable<'a>(content: &'a Content, survey: &Survey) -> Result<&'a Checkpoint> {
-    let checkpoint = checkpoint_of(content)?;
-    let present = BTreeSet::from_iter(survey.copies().filter(|copy| checkpoint.has(copy)).map(|copy| &copy.name));
-    let gone = some_of(checkpoint.topics.keys().filter(|name| !present.contains(name)));
-    if !gone.is_empty() {
-        return Err(format!("these copies were deleted or opened after the last checkpoint: {gone}; {OTHER_WAY}").into());
-    }
-    if !checkpoint.doubted.is_empty() {
-        let doubted = some_of(&checkpoint.doubted);
-        return Err(format!(
-            "these copies may differ from the source, and have not passed their comparison: {doubted}; {OTHER_WAY}"
-        )
-        .into());
-    }
-    Ok(checkpoint)
 }

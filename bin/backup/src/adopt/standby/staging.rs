@@ -23,6 +23,28 @@ const COPIERS_POLL: Duration = Duration::from_millis(25);
 const STALL_MAX: Duration = Duration::from_secs(3);
 
 impl Standby<'_> {
+    /// A new leader of the source may have truncated its log. A held copier would not notice that.
+    pub(super) async fn require_same_logs(&mut self, clusters: &mut Clusters, cut: &Extents) -> Result<()> {
+        self.leaders.retain(|at, _| cut.contains_key(at));
+        for at in cut.keys() {
+            let leader = clusters.source.leader(at).await?;
+            if self.leaders.get(at) == Some(&leader) {
+                continue;
+            }
+            if !self.staged.is_empty() {
+                self.state = None;
+                return Err(passing(at));
+            }
+            if let Some(why) = clusters.position(at).await?.divergence {
+                return Err(
+                    format!("{at} has stopped: {why}; promote the standby, or delete the topic in it to copy it again").into()
+                );
+            }
+            self.leaders.insert(at.clone(), leader);
+        }
+        Ok(())
+    }
+
     /// Returns when each partition is in its copy or in the journal up to the cut.
     pub(super) async fn stage(&mut self, clusters: &mut Clusters, survey: &Survey, cut: &Extents) -> Result<()> {
         let mut behind = BTreeMap::from_iter(survey.partitions().into_iter().map(|(pair, at)| (at, pair)));
@@ -85,8 +107,8 @@ impl Standby<'_> {
 }
 
 impl Journal {
-    /// Imports the batches of a checkpoint, as far as their copies still exist. It may be repeated.
-    pub(super) async fn import(&mut self, checkpoint: &Checkpoint, staged: Range<i64>, reach: &Reach) -> Result<()> {
+    /// Imports the batches of a checkpoint, as far as their copies still exist, and returns their cut. It may be repeated.
+    pub(super) async fn import(&mut self, checkpoint: &Checkpoint, staged: Range<i64>, reach: &Reach) -> Result<Extents> {
         let target = self.importer.get_or_insert_with(|| Cluster::target(reach));
         let mut copies = target.topics_among(checkpoint.topics.keys()).await?;
         copies.retain(|_, copy| checkpoint.has(copy) && copy.import().is_some());
@@ -112,7 +134,7 @@ impl Journal {
                 return Err(format!("the standby has lost records of {at}; delete the topic in it to copy it again").into());
             }
         }
-        Ok(())
+        Ok(cut)
     }
 }
 
