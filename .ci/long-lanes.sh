@@ -67,6 +67,20 @@ lane_relocation() {
   with_reason "$VENV/bin/python" tests/lanes/relocation.py
 }
 
+# A cluster is killed under load, its standby is promoted, and the applications go back; needs Java. Also shows that its benchmark works.
+lane_standby() {
+  need_confluent
+  name_binary
+  with_reason "$VENV/bin/python" tests/lanes/standby.py && "$VENV/bin/python" tests/lanes/standby_speed.py --megabytes 5 --seconds 1 --repeats 1
+}
+
+# The balancer evens out skewed traffic, gives a new broker its share, and comes to rest. Takes a quarter of an hour, with little CPU.
+lane_balance() {
+  need_confluent
+  need_binary
+  "$VENV/bin/python" tests/lanes/balance.py
+}
+
 # The same SQL queries on the embedded engine and on Apache Flink, which loses a task manager; needs Java.
 lane_sqlflink() {
   need_binary
@@ -137,6 +151,14 @@ lane_move_seeds() {
   SIM_BASE=$SEED SIM_MOVE_SEEDS=${SIM_MOVE_SEEDS:-2000} cargo test --locked --test moves under_madsim -- --nocapture
 }
 
+# A promoted standby has whole transactions, and groups that skip nothing. Each seed from this base on has a standby.
+lane_standby_seeds() {
+  draw_seed
+  export SIM_BASE=$((1000000000000 + SEED))
+  SIM_MOVE_SEEDS=${SIM_MOVE_SEEDS:-2000} cargo test --locked --test moves on_the_heap -- --nocapture
+  SIM_MOVE_SEEDS=${SIM_MOVE_SEEDS:-500} cargo test --locked --test moves under_madsim -- --nocapture
+}
+
 # The loss of a rack does no more harm than `ottla cluster what-if` foretells, on the event heap and under madsim.
 lane_rack_seeds() {
   draw_seed
@@ -198,6 +220,13 @@ lane_sites() {
   need_confluent
   need_binary
   with_reason "$VENV/bin/python" jepsen/sites.py
+}
+
+# One cluster over two sites, and the loss of one.
+lane_two_sites() {
+  need_confluent
+  need_binary
+  with_reason "$VENV/bin/python" jepsen/two_sites.py
 }
 
 # The guard of the released Rust interface fails for each kind of change that would break a program.
