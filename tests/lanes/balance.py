@@ -22,8 +22,8 @@ RECORD_BYTES = 1000
 # A round of the load takes at least a second.
 CALM_ROUNDS = 90
 SETTLING_ROUNDS_MAX = 1200
-# A partition keeps new replicas for ten minutes anyway, so a shorter watch would miss a balancer that swings.
-WATCHED_ROUNDS = 600
+# As long as the mean of a rate, so that a balancer that swings shows.
+WATCHED_ROUNDS = 300
 
 
 class Place(NamedTuple):

@@ -7,7 +7,7 @@
 use super::loads::Loads;
 use super::{Balancer, Broker};
 use crate::config::{LEADER_RACK, TOPIC_BALANCER};
-use crate::controller::balancer::{Load, Move, Planner, Usage};
+use crate::controller::balancer::{History, Load, Move, Planner, Usage};
 use crate::controller::{ControllerRequest, Reassignment};
 use crate::ids::LogId;
 use crate::sorted::SortedMap;
@@ -19,8 +19,8 @@ const PLAN_MS: u64 = 10_000;
 const MOVES_AT_ONCE: usize = 4;
 /// Partitions that get a preferred leader in their rack at the same time.
 const REORDERS_AT_ONCE: usize = 1_000;
-/// A partition keeps new replicas for at least so many milliseconds.
-const REST_MS: u64 = 600_000;
+/// A partition keeps new replicas for at least so many times as long as their copy takes.
+const REST_PER_COPY: u64 = 20;
 /// The controller asks so often for a new preferred leader. Then that is left to `auto.leader.rebalance.enable`.
 const ELECTIONS_MAX: u8 = 3;
 
@@ -30,7 +30,7 @@ pub(super) struct Balancing {
     /// `ottla.balancer=auto`.
     is_automatic: bool,
     plan_at: Instant,
-    rounds: usize,
+    history: History,
     pub loads: Loads,
     /// The last plan, so that the log has a suggestion once.
     planned: Vec<Reassignment>,
@@ -75,7 +75,7 @@ impl Broker {
             self.balancing.loads = Loads::default();
             return;
         }
-        self.balancing.rounds += 1;
+
         self.balancing.loads.forget_deleted(self.local.controller.state());
         self.balancing.resting_until.retain(|_, until| now.monotonic < *until);
         self.elect_new_leaders();
@@ -98,7 +98,11 @@ impl Broker {
             let Some(log_id) = self.cluster().log_of(&from.topic, from.partition) else { continue };
             self.balancing.elections_left.insert(log_id, ELECTIONS_MAX);
             if target.iter().any(|broker| !from.replicas.contains(broker)) {
-                self.balancing.resting_until.insert(log_id, now.monotonic.plus_ms(REST_MS));
+                self.balancing.resting_until.insert(
+                    log_id,
+                    now.monotonic
+                        .plus_ms(REST_PER_COPY * (from.bytes * 1000 / self.config.upkeep.balancer_rate.max(1)).min(1 << 32)),
+                );
             }
         }
         if !moves.is_empty() {
@@ -137,8 +141,8 @@ impl Broker {
         moves
     }
 
-    fn plan_moves(&self) -> Option<Vec<Move>> {
-        let cluster = self.cluster();
+    fn plan_moves(&mut self) -> Option<Vec<Move>> {
+        let cluster = self.local.controller.state();
         let open = || cluster.brokers().filter(|broker| cluster.takes_replicas(broker.registration.id));
         // A full disk may be the smallest one, and must not get more.
         let is_full = cluster.profiles().any(|(_, profile)| profile.is_full);
@@ -152,8 +156,8 @@ impl Broker {
                 usage.rates = measured.rates;
                 usage.may_reorder = measured.is_ripe() && !self.is_left_alone(known.log_id);
                 usage.may_move = usage.may_reorder && !self.balancing.resting_until.contains_key(&known.log_id);
-                // A new replica would never catch up.
-                usage.may_move &= usage.rates[0] < self.config.upkeep.balancer_rate / MOVES_AT_ONCE as u64;
+                // Up to nine copies share the rate, and each has to catch up.
+                usage.may_move &= usage.rates[0] < self.config.upkeep.balancer_rate / 10;
                 usage.has_leader_rack = topic.configs.contains_key(LEADER_RACK);
                 usages.push(usage);
                 loads.push(Load {
@@ -166,6 +170,6 @@ impl Broker {
         }
         let racks = open().map(|broker| (broker.registration.id, broker.registration.rack.clone())).collect();
         let all = cluster.brokers().map(|broker| (broker.registration.id, broker.registration.rack.clone()));
-        Some(Planner::new(racks, loads).with_racks(all).balance_traffic(&usages, MOVES_AT_ONCE, self.balancing.rounds))
+        Some(Planner::new(racks, loads).with_racks(all).balance_traffic(&usages, MOVES_AT_ONCE, &mut self.balancing.history))
     }
 }

@@ -11,13 +11,13 @@ use crate::ids::BrokerId;
 use crate::sorted::SortedMap;
 use core::cmp::Reverse;
 pub use ottla_base::moves::{Load, Move};
-pub use traffic::Usage;
+pub use traffic::{History, Usage};
 
 /// Two disks are even if they differ by at most this part of the fuller one.
 const TOLERANCE: u64 = 10;
 
 /// A cluster with the moves that are planned so far.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Planner {
     racks: SortedMap<BrokerId, Option<String>>,
     /// Only of the brokers that take replicas.

@@ -1,16 +1,28 @@
 //! Plans the moves of the cluster's own balancer, which weighs traffic as well as disks.
 //!
-//! Each broker has five *burdens*. A move hands some of them from one broker to another, and must clearly lower the weighted sum of
-//! the squares of all burdens. So with steady traffic, the balancer comes to rest.
+//! Each broker has six *burdens*. A move hands some of them from one broker to another, and must clearly lower the weighted sum of
+//! the squares of all burdens. So with steady traffic, the balancer comes to rest. If no single step helps, it tries a worse one
+//! with several that follow, as when a busy partition is traded for some quiet ones.
 
-use super::{Move, Planner, TOLERANCE};
+use super::{Move, Planner};
 use crate::ids::BrokerId;
 use crate::sorted::SortedMap;
 use core::array::from_fn;
 
-/// The name and the weight of each burden. The first [`RATES`] are bytes per second.
-const BURDENS: [(&str, i128); 5] =
-    [("bytes from producers", 64), ("bytes to consumers", 64), ("writes", 16), ("stored bytes", 16), ("leaders", 1)];
+/// The name and the weight of each burden, and the part of it by which two brokers may differ. The first [`RATES`] are bytes per second.
+const BURDENS: [(&str, i128, i128); 6] = [
+    ("bytes from producers", 64, 10),
+    ("bytes to consumers", 64, 10),
+    ("writes", 16, 6),
+    ("stored bytes", 16, 6),
+    ("leaders", 1, 6),
+    ("replicas", 1, 6),
+];
+/// A replica counts with the bytes that it gets in so many seconds, or a young cluster would move again as it grows.
+const GROWTH_SECONDS: i128 = 3_600;
+/// So many worse steps are tried, each with so many that follow.
+const DETOURS: usize = 4;
+const DETOUR_STEPS: usize = 8;
 const RATES: usize = 3;
 /// Less traffic than this in the whole cluster is not worth a move.
 const RATE_MIN: i128 = 100_000;
@@ -45,10 +57,99 @@ struct Step {
     moves_leader: bool,
 }
 
+/// What the planner keeps from one plan to the next. At rest, it waits for a real change: noise would make a doubtful step look good.
+#[derive(Debug, Default)]
+pub struct History {
+    plans: usize,
+    /// So many of the last ones had no move.
+    empty_plans: usize,
+    /// Each broker's part of each burden before these, and how many partitions were free to change.
+    parts: Vec<i128>,
+    free: usize,
+}
+
+/// A plan in the making.
+#[derive(Clone)]
+struct Search<'a> {
+    planner: Planner,
+    usage: &'a [Usage],
+    brokers: SortedMap<BrokerId, Burdens>,
+    /// 0 for a burden that does not count.
+    totals: Burdens,
+    /// The partitions that this plan looks at.
+    chosen: Vec<usize>,
+}
+
+impl Search<'_> {
+    fn handed(&self, step: &Step) -> Burdens {
+        self.planner.burdens(step.at, self.usage, step.moves_replica, step.moves_leader)
+    }
+
+    fn steps(&self) -> impl Iterator<Item = Step> {
+        self.chosen.iter().flat_map(|at| self.planner.steps(*at))
+    }
+
+    fn take(&mut self, step @ Step { at, from, to, .. }: Step, kind: usize) {
+        let (handed, [more, less]) =
+            (self.handed(&step), [from, to].map(|broker| 100 * self.brokers[&broker][kind] / self.totals[kind]));
+        for (broker, sign) in [(from, -1), (to, 1)] {
+            self.brokers.entry(broker).and_modify(|sum| *sum = from_fn(|kind| sum[kind] + sign * handed[kind]));
+        }
+        let swapped =
+            |broker: &BrokerId| [(from, to), (to, from)].iter().find(|(old, _)| old == broker).map_or(*broker, |(_, new)| *new);
+        let reason = format!("Broker {from} has {more} % of the {}, and broker {to} has {less} %.", BURDENS[kind].0);
+        self.planner.plan(at, self.planner.loads[at].replicas.iter().map(swapped).collect(), reason);
+    }
+
+    /// Takes the best step, at most so often.
+    fn descend(&mut self, steps_max: usize) {
+        for _ in 0..steps_max {
+            let useful = self.steps().filter_map(|step| {
+                Some((step, gain(&self.brokers[&step.from], &self.brokers[&step.to], &self.handed(&step), &self.totals)?))
+            });
+            // A new leader costs no copy.
+            let best = useful
+                .filter(|(step, _)| self.planner.allows(step, self.usage[step.at]))
+                .max_by_key(|(step, (gain, _))| if step.moves_replica { *gain } else { 2 * gain });
+            let Some((step, (_, kind))) = best else { return };
+            self.take(step, kind);
+        }
+    }
+
+    fn squares(&self) -> i128 {
+        let square =
+            |own: &Burdens, kind: usize| BURDENS[kind].1 * (own[kind] * WHOLE).checked_div(self.totals[kind]).unwrap_or(0).pow(2);
+        self.brokers.values().flat_map(|own| (0..BURDENS.len()).map(move |kind| square(own, kind))).sum()
+    }
+
+    /// The largest burden of this kind, and its distance from the smallest.
+    fn range(&self, kind: usize) -> (i128, i128) {
+        let all = || self.brokers.values().map(|own| own[kind]);
+        all().max().zip(all().min()).map_or((0, 0), |(high, low)| (high, high - low))
+    }
+
+    /// Begins with the smallest partitions of the busiest broker. The result must be clearly more even.
+    fn detour(&self, kind: usize) -> Option<Self> {
+        let (high, gap) = Some(self.range(kind)).filter(|(high, gap)| self.totals[kind] > 0 && 7 * gap > *high)?;
+        let is_worth = |step: &Step| self.brokers[&step.from][kind] == high && 4 * self.handed(step)[kind] > gap;
+        let mut firsts =
+            Vec::from_iter(self.steps().filter(|step| is_worth(step) && self.planner.allows(step, self.usage[step.at])));
+        firsts.sort_by_key(|step| (self.handed(step)[kind], step.moves_replica));
+        firsts.into_iter().take(DETOURS).find_map(|first| {
+            let mut tried = self.clone();
+            tried.chosen.retain(|at| *at != first.at);
+            tried.take(first, kind);
+            tried.descend(DETOUR_STEPS);
+            (4 * tried.range(kind).1 <= 3 * gap && tried.squares() < self.squares()).then_some(tried)
+        })
+    }
+}
+
 impl Planner {
-    /// Evens out traffic, disks and leaders in at most so many steps. `usage` has an entry for each partition. `round` counts the plans.
+    /// Evens out traffic, disks and leaders in at most so many steps, or one detour.
+    /// `usage` has an entry for each partition.
     #[must_use]
-    pub fn balance_traffic(mut self, usage: &[Usage], steps_max: usize, round: usize) -> Vec<Move> {
+    pub fn balance_traffic(self, usage: &[Usage], steps_max: usize, history: &mut History) -> Vec<Move> {
         let mut brokers: SortedMap<BrokerId, Burdens> = self.weights.keys().map(|broker| (*broker, Burdens::default())).collect();
         for (at, load) in self.loads.iter().enumerate() {
             for (place, broker) in load.replicas.iter().enumerate() {
@@ -57,42 +158,47 @@ impl Planner {
             }
         }
         let totals: Burdens = from_fn(|kind| brokers.values().map(|own| own[kind]).sum());
-        let totals = from_fn(|kind| if kind < RATES && totals[kind] < RATE_MIN { 0 } else { totals[kind] });
+        let totals: Burdens = from_fn(|kind| if kind < RATES && totals[kind] < RATE_MIN { 0 } else { totals[kind] });
         let stride =
             (self.loads.iter().map(|load| load.replicas.len()).sum::<usize>() * brokers.len()).div_ceil(CHOICES_MAX).max(1);
-        for _ in 0..steps_max {
-            let handed = |step: &Step| self.burdens(step.at, usage, step.moves_replica, step.moves_leader);
-            let steps = (round % stride..self.loads.len()).step_by(stride).flat_map(|at| self.steps(at));
-            let useful =
-                steps.filter_map(|step| Some((step, gain(&brokers[&step.from], &brokers[&step.to], &handed(&step), &totals)?)));
-            // A new leader costs no copy.
-            let best = useful
-                .filter(|(step, _)| self.allows(step, usage[step.at]))
-                .max_by_key(|(step, (gain, _))| if step.moves_replica { *gain } else { 2 * gain });
-            let Some((step @ Step { at, from, to, .. }, (_, kind))) = best else { break };
-            let (handed, [more, less]) = (handed(&step), [from, to].map(|broker| 100 * brokers[&broker][kind] / totals[kind]));
-            for (broker, sign) in [(from, -1), (to, 1)] {
-                brokers.entry(broker).and_modify(|sum| *sum = from_fn(|kind| sum[kind] + sign * handed[kind]));
-            }
-            let swapped = |broker: &BrokerId| {
-                if *broker == from {
-                    to
-                } else if *broker == to {
-                    from
-                } else {
-                    *broker
-                }
-            };
-            let reason = format!("Broker {from} has {more} % of the {}, and broker {to} has {less} %.", BURDENS[kind].0);
-            self.plan(at, self.loads[at].replicas.iter().map(swapped).collect(), reason);
+        let parts = Vec::from_iter(
+            brokers.values().flat_map(|own| own.iter().zip(totals).map(|(own, all)| (own * WHOLE).checked_div(all).unwrap_or(0))),
+        );
+        let free = usage
+            .iter()
+            .map(|it| usize::from(it.may_reorder) + usize::from(it.may_move) + usize::from(!it.has_leader_rack))
+            .sum();
+        let is_near = |(now, then): (&i128, &i128)| 20 * (now - then).abs() <= *then;
+        if (parts.len(), free) != (history.parts.len(), history.free) || !parts.iter().zip(&history.parts).all(is_near) {
+            (history.parts, history.free, history.empty_plans) = (parts, free, 0);
+        } else if history.empty_plans >= stride {
+            return Vec::new();
         }
-        self.moves.into_values().filter(|planned| planned.from.replicas != planned.target).collect()
+        history.plans += 1;
+        let chosen = (history.plans % stride..self.loads.len()).step_by(stride).collect();
+        let mut search = Search { planner: self, usage, brokers, totals, chosen };
+        search.descend(steps_max);
+        // Many partitions allow steps that are fine enough.
+        let detour = (stride == 1 && search.planner.moves.is_empty()).then(|| search.detour(0).or_else(|| search.detour(1)));
+        let moves = detour.flatten().unwrap_or(search).planner.moves;
+        history.empty_plans += 1;
+        if !moves.is_empty() {
+            history.parts.clear();
+        }
+        moves.into_values().filter(|planned| planned.from.replicas != planned.target).collect()
     }
 
     fn burdens(&self, at: usize, usage: &[Usage], of_replica: bool, of_leader: bool) -> Burdens {
         let ([bytes_in, bytes_out], replica, leader) =
             (usage[at].rates.map(i128::from), i128::from(of_replica), i128::from(of_leader));
-        [leader * bytes_in, leader * bytes_out, replica * bytes_in, replica * i128::from(self.loads[at].weight()), leader]
+        [
+            leader * bytes_in,
+            leader * bytes_out,
+            replica * bytes_in,
+            replica * (i128::from(self.loads[at].weight()) + GROWTH_SECONDS * bytes_in),
+            leader,
+            replica,
+        ]
     }
 
     fn steps(&self, at: usize) -> impl Iterator<Item = Step> {
@@ -122,7 +228,7 @@ fn gain(from: &Burdens, to: &Burdens, handed: &Burdens, totals: &Burdens) -> Opt
         // The squares fall by more, with 2 for the 3. A step that nearly swaps the burdens would be undone by the next measurement.
         BURDENS[kind].1 * part(handed[kind]) * part(2 * (from[kind] - to[kind]) - 3 * handed[kind])
     };
-    let uneven = (0..BURDENS.len()).filter(|kind| (from[*kind] - to[*kind]) * i128::from(TOLERANCE) > from[*kind]);
+    let uneven = (0..BURDENS.len()).filter(|kind| (from[*kind] - to[*kind]) * BURDENS[*kind].2 > from[*kind]);
     let cause = uneven.filter(|kind| gain(*kind) > 0).max_by_key(|kind| gain(*kind))?;
     Some(((0..BURDENS.len()).map(gain).sum(), cause)).filter(|(sum, _)| *sum > 0)
 }
@@ -136,18 +242,31 @@ mod tests {
     const FREE: Usage = Usage { rates: [0; 2], may_reorder: true, may_move: true, has_leader_rack: false };
 
     /// Broker 0 leads the partitions with 80 % of the traffic, and broker 3 is new. Each plan sees rates that are off by up to 2 %.
+    /// Its last partition is pinned.
     /// Returns the replicas at rest, and the bytes that each broker gets from producers.
-    fn settle(racks: [&str; 4], factor: i32, rule: Usage) -> (Vec<Load>, [u64; 4]) {
-        let rate = |load: &Load| if load.partition % 3 == 0 { 800_000 } else { 100_000 };
+    fn settle(racks: [&str; 4], factor: i32, rule: Usage, (seed, pinned): (u64, u64)) -> (Vec<Load>, [u64; 4]) {
+        let rate = |load: &Load| {
+            if load.partition == 30 {
+                pinned
+            } else if load.partition % 3 == 0 {
+                800_000 - pinned / 10
+            } else {
+                100_000
+            }
+        };
         let replicas = |partition: i32| (0..factor).map(|place| BrokerId((partition + place) % 3)).collect();
         let mut loads =
-            Vec::from_iter((0..30).map(|at| Load { topic: "t".into(), partition: at, replicas: replicas(at), bytes: 0 }));
-        for round in 0..100 {
-            let noisy = |(at, load)| Usage { rates: [rate(load) / 100 * (98 + keyed_below(1, &[at, round], 5)); 2], ..rule };
+            Vec::from_iter((0..31).map(|at| Load { topic: "t".into(), partition: at, replicas: replicas(at), bytes: 0 }));
+        let mut history = History::default();
+        for round in 0..40 {
+            let noisy = |(at, load)| Usage {
+                rates: [rate(load) / 100 * (98 + keyed_below(seed, &[at, round], 5)); 2],
+                ..if at == 30 { Usage::default() } else { rule }
+            };
             let usage = Vec::from_iter((0..).zip(&loads).map(noisy));
             let racks = (0..).map(BrokerId).zip(racks.map(|rack| Some(rack.to_owned()))).collect();
-            for planned in Planner::new(racks, loads.clone()).balance_traffic(&usage, 4, 0) {
-                assert!(round < 30, "it does not come to rest: {planned:?}");
+            for planned in Planner::new(racks, loads.clone()).balance_traffic(&usage, 4, &mut history) {
+                assert!(round < 20, "it does not come to rest: {planned:?}");
                 loads[usize::try_from(planned.from.partition).expect("positive")].replicas = planned.target;
             }
         }
@@ -157,18 +276,18 @@ mod tests {
 
     #[test]
     fn traffic_ends_within_a_fifth_and_then_nothing_moves() {
-        for factor in 1..=3 {
-            let (_, mut led) = settle(["a"; 4], factor, FREE);
+        for (factor, seed) in (1..=3).flat_map(|factor| (0..12).map(move |seed| (factor, seed))) {
+            let (_, mut led) = settle(["a"; 4], factor, FREE, (seed, seed % 2 * 1_000_000));
             led.sort_unstable();
-            assert!(5 * led[3] <= 6 * led[0], "{factor} replicas: {led:?}");
+            assert!(5 * led[3] <= 6 * led[0], "{factor} replicas, seed {seed}: {led:?}");
         }
     }
 
     #[test]
     fn racks_and_fixed_partitions_are_respected() {
         let racks = ["a", "b", "c", "a"];
-        assert_eq!(settle(racks, 3, Usage::default()).1, [8_000_000, 1_000_000, 1_000_000, 0]);
-        let (loads, led) = settle(racks, 3, Usage { has_leader_rack: true, ..FREE });
+        assert_eq!(settle(racks, 3, Usage::default(), (0, 0)).1, [8_000_000, 1_000_000, 1_000_000, 0]);
+        let (loads, led) = settle(racks, 3, Usage { has_leader_rack: true, ..FREE }, (0, 0));
         assert_eq!(led, [4_000_000, 1_000_000, 1_000_000, 4_000_000]);
         assert!(loads.iter().all(|load| load.replicas.contains(&BrokerId(1)) && load.replicas.contains(&BrokerId(2))));
     }
