@@ -48,5 +48,8 @@ fn the_console_and_the_doctor_warn_if_one_rack_can_acknowledge() {
     assert!(first.print(&["doctor", "connect"]).contains("1 topic(s), such as orders"));
     first.print(&["cluster", "wait"]);
     let advice = what_if(&first, "rack=rack-3").1["topics"][1]["what_to_change"].to_string();
-    assert!(advice.contains("three racks"), "a lower minimum would let rack-1 acknowledge alone: {advice}");
+    assert!(
+        advice.contains("min.insync.racks=2") && advice.contains("third rack"),
+        "a lower minimum would let rack-1 acknowledge alone: {advice}"
+    );
 }

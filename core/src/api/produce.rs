@@ -251,7 +251,9 @@ fn judge(
     if partition.is_importing() {
         return Err(super::import::refuse_producer());
     }
-    if acks == Acks::All && view.is_short(partition, raft) {
+    // In one rack, nothing is committed, so retention could not delete records with other acks either.
+    let lacks_rack = partition.racks_min() > 1 && view.cluster.racks_among(view.in_sync(raft)) < partition.racks_min();
+    if lacks_rack || acks == Acks::All && view.is_short(partition, raft) {
         return Err(Outcome::failed(ErrorCode::NotEnoughReplicas));
     }
     if view.is_full(log_id) {

@@ -67,3 +67,20 @@ fn the_balancer_leaves_assigned_replicas_alone() {
     cluster.0.advance(100_000);
     assert!(cluster.partitions().iter().all(|it| it.replica_nodes == [1]));
 }
+
+#[test]
+fn a_new_leader_replaces_the_dead_replica_of_the_other_rack() {
+    let mut cluster = cluster(Balancer::Off, 1, &[1, 2, 3], TWO_RACKS);
+    cluster.0.kill(3);
+    cluster.0.bounce(1);
+    assert_eq!((cluster.write_after(5_000), cluster.reassign(Some(&[1, 2, 4]))), (None, 0));
+    assert_eq!((cluster.write_after(5_000), cluster.moving()), (Some(1), None));
+}
+
+#[test]
+fn a_full_disk_in_the_other_rack_leaves_no_record_uncommitted() {
+    let mut cluster = cluster(Balancer::Off, 1, &[1, 2, 3], TWO_RACKS);
+    cluster.0.shrink_disk(3, 50_000, 200_000);
+    let refusal = (0..50).find_map(|_| cluster.produce(10_000)?.err());
+    assert_eq!(refusal, Some(ErrorCode::KafkaStorageError.code()));
+}

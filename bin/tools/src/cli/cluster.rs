@@ -8,6 +8,7 @@ mod what_if;
 use super::output::{Cell, Report, Section};
 use super::{Failed, Print, Reach, damage};
 use crate::client::Client;
+use ottla_core::controller::outage::spread;
 use ottla_core::protocol::ErrorCode;
 use ottla_core::protocol::messages::describe_quorum::response::{CurrentVoters, Partitions as Quorum};
 use std::collections::BTreeSet;
@@ -144,6 +145,10 @@ fn status(client: &mut Client) -> Result<(Report, bool), Failed> {
             } else {
                 continue;
             };
+            let rack_of = |id: &i32| metadata.brokers.iter().find(|broker| broker.node_id == *id)?.rack.as_ref();
+            if partition.leader_id >= 0 && spread(partition.isr_nodes.iter().filter_map(rack_of)).0 == 1 {
+                trouble += ", the others in one rack";
+            }
             for broker in partition.offline_replicas.iter().filter(|id| online.contains(id)) {
                 let name = (topic.name.as_deref().unwrap_or("").to_owned(), partition.partition_index);
                 let is_damaged = damage.get(broker).is_some_and(|report| report.replicas.contains(&name));

@@ -36,7 +36,7 @@ pub(super) fn check_spread(state: &ClusterState, topic: &str, replicas: &[Broker
     let ids = Vec::from_iter(replicas.iter().map(|broker| broker.0));
     let message = format!(
         "{MIN_INSYNC_RACKS}={min} needs more racks than a partition of {topic} has on the brokers {ids:?}. Set broker.rack, give \
-         the topic replicas in more racks (`ottla cluster balance`), or give it a lower value."
+         the topic replicas in sync in more racks (`ottla cluster balance`), or give it a lower value."
     );
     Err(Refusal::new(ErrorCode::InvalidConfig, message))
 }
@@ -44,7 +44,10 @@ pub(super) fn check_spread(state: &ClusterState, topic: &str, replicas: &[Broker
 /// Checks a topic whose `min.insync.racks` becomes `min`.
 pub(super) fn check_demand(state: &ClusterState, topic: &TopicState, min: usize) -> Result<(), Refusal> {
     let partitions = topic.partitions.iter().take(if min > state.racks_min(&topic.configs) { usize::MAX } else { 0 });
-    partitions.filter_map(|it| state.assignment(it.log_id)).try_for_each(|it| check_spread(state, &topic.name, &it.target, min))
+    partitions.filter_map(|it| state.assignment(it.log_id)).try_for_each(|it| {
+        check_spread(state, &topic.name, &it.target, min)?;
+        check_spread(state, &topic.name, &Vec::from_iter(it.members.settled_voters()), min)
+    })
 }
 
 /// Checks the new settings of a topic, or of all brokers. Earlier releases would ignore them.

@@ -21,6 +21,7 @@ const TIMEOUT_SPREAD_TICKS: u64 = 5;
 const CATCH_UP_APPENDS: usize = 4;
 
 impl RaftGroup {
+    /// Follows each call of the library. It also restores the racks, which must be there before the next commit.
     pub(super) fn impose_timeout(&mut self, config: &ReplicasConfig) {
         self.impose_racks();
         let least = config.raft.election_ticks;

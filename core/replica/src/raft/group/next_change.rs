@@ -191,7 +191,7 @@ impl Look<'_> {
         let is_ready = |learner: &BrokerId| self.keeps_up(*learner) || self.config.mutant.is(Mutant::VoterWithoutLog);
         let learner =
             self.group.members.learners().filter(is_wanted).filter(|learner| !self.group.is_full(*learner)).find(is_ready);
-        learner.filter(|_| self.group.is_serving()).map(VoterChange::Promote)
+        learner.filter(|_| self.group.is_serving() || self.group.lacks_only_a_rack()).map(VoterChange::Promote)
     }
 
     fn move_away(&self) -> Option<NextChange> {

@@ -3,7 +3,9 @@
 //! Each rack has a number from 1 on. If all voters have the same number, a majority commits as usual.
 
 use super::RaftGroup;
+use super::membership::Contact;
 use crate::ids::{BrokerId, Index};
+use crate::log::majority;
 
 impl RaftGroup {
     /// Gives each member the number of its rack, or 0 if that is unknown. `None` ends the demand. Returns whether that is news.
@@ -34,6 +36,18 @@ impl RaftGroup {
         {
             tracker.get_mut(broker.peer()).into_iter().for_each(|progress| progress.commit_group_id = rack.into());
         }
+    }
+
+    /// Whether a commit needs two racks, and this member is in another one.
+    pub(super) fn is_second_rack(&self, contact: &Contact) -> bool {
+        self.rack.is_some_and(|own| own != contact.rack)
+    }
+
+    /// Whether this leader would serve if one rack were enough. It may then give a learner a vote, or a dead rack would stay so.
+    pub(super) fn lacks_only_a_rack(&self) -> bool {
+        self.rack.is_some()
+            && self.is_leader()
+            && self.voters_holding_earlier_entries().count() >= majority(self.members.voters().count())
     }
 
     /// Leader only: the voters that have all entries from before the last change of the members, and one of this term.

@@ -198,15 +198,19 @@ impl RaftGroup {
             return false;
         }
         let own = self.live_voters(config).find(|contact| contact.broker == follower).and_then(rank);
-        own.is_some() && self.live_voters(config).filter(|other| rank(other) > own).count() < self.followers_needed()
+        let better = || self.live_voters(config).filter(|other| rank(other) > own);
+        let is_second_rack = self.live_voters(config).any(|contact| contact.broker == follower && self.is_second_rack(contact));
+        own.is_some()
+            && (better().count() < self.followers_needed() || is_second_rack && !better().any(|it| self.is_second_rack(it)))
     }
 
-    /// Whether the followers with at most so many free bytes leave the log without a majority.
+    /// Whether the followers with at most so many free bytes leave the log without a majority, or without its second rack.
     fn lacks_majority_above(&self, config: &ReplicasConfig, bytes: u64) -> bool {
         let is_short = |contact: &Contact| contact.headroom <= Headroom::Free(bytes);
+        let roomy = || self.live_voters(config).filter(|contact| !is_short(contact));
         self.membership.contacts.iter().any(|contact| is_short(contact) && self.members.is_voter(contact.broker))
             && self.is_leader()
-            && self.live_voters(config).filter(|contact| !is_short(contact)).count() < self.followers_needed()
+            && (roomy().count() < self.followers_needed() || self.rack.is_some() && !roomy().any(|it| self.is_second_rack(it)))
     }
 
     /// Whether this leader has to refuse records for the sake of its followers. It then tries to go on without their votes.
