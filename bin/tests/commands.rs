@@ -80,6 +80,8 @@ const DONE: &[(&str, &str)] = &[
 const ELSEWHERE: &[&str] = &[
     "backup list",
     "adopt status",
+    "adopt promote",
+    "adopt save",
     "tiered list",
     "tiered verify",
     "tiered recover",
@@ -106,8 +108,6 @@ const FOR_PEOPLE: &[&str] = &[
     "backup delete",
     "adopt verify",
     "adopt finish",
-    "adopt promote",
-    "adopt save",
     "serve",
     "dev",
     "sql serve",

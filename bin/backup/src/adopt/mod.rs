@@ -72,7 +72,7 @@ enum Command {
     /// Copy the rest, and open the topics for producers. Stop the source's clients first.
     #[command(after_help = "Example:\n  ottla adopt finish")]
     Finish(finish::Finish),
-    /// Open the topics of a standby whose source is lost, and say what it lacks.
+    /// Open the topics of a standby whose source is lost, and name the missing records.
     #[command(after_help = "Example:\n  ottla adopt promote")]
     Promote(standby::Promote),
     /// After a promotion, write the records that only the old site has to files. --from names the promoted cluster, and

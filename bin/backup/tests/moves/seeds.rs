@@ -73,23 +73,23 @@ fn a_command_keeps_its_promise_under_madsim() {
 fn random_seeds_find_each_deliberate_bug() {
     // To save time, each search begins at the first seed that has found its bug. After a change of the draws, it goes on from there.
     let bugs = [
-        (Mutant::AnyClusterOwnsThePlace, 10, "of another cluster"),
-        (Mutant::NoLock, 210, "lacks the object"),
-        (Mutant::CutIgnoresCommits, 380, "transaction"),
+        (Mutant::AnyClusterOwnsThePlace, 22, "of another cluster"),
+        (Mutant::NoLock, 240, "lacks the object"),
+        (Mutant::CutIgnoresCommits, 582, "transaction"),
         (Mutant::CopyGetsNewId, 25, "the query"),
         (Mutant::TakenNameIsNoError, 41, "as Edition"),
         (Mutant::OffsetBeyondCopyIsDropped, 45, "stays at"),
-        (Mutant::DeletedGroupStays, 5, "billing"),
+        (Mutant::DeletedGroupStays, 17, "billing"),
         (Mutant::NoFence, 9, "a late command"),
         (Mutant::RevokedAclStays, 131, "the ACL is"),
-        (Mutant::FinishListsOnce, 179, "the copy has None"),
-        (Mutant::CommitsPassTheGate, STANDBYS_FROM, "transaction"),
-        (Mutant::CheckpointHasLaterOffsets, STANDBYS_FROM, "group"),
-        (Mutant::StandbyKeepsAcls, STANDBYS_FROM, "the ACL is"),
-        (Mutant::PromotionSkipsJournal, STANDBYS_FROM, "exits 0"),
-        (Mutant::PromotionKeepsOldOffsets, STANDBYS_FROM, "exits 0"),
-        (Mutant::AbortedRecordsAreNotSaved, STANDBYS_FROM, "`save` has"),
-        (Mutant::CheckpointIgnoresGaps, STANDBYS_FROM, "compacted"),
+        (Mutant::FinishListsOnce, 257, "the copy has None"),
+        (Mutant::CommitsPassTheGate, STANDBYS_FROM + 2, "transaction"),
+        (Mutant::CheckpointHasLaterOffsets, STANDBYS_FROM + 2, "group"),
+        (Mutant::StandbyKeepsAcls, STANDBYS_FROM + 28, "the ACL is"),
+        (Mutant::PromotionSkipsJournal, STANDBYS_FROM + 132, "exits 0"),
+        (Mutant::PromotionKeepsOldOffsets, STANDBYS_FROM + 16, "exits 0"),
+        (Mutant::AbortedRecordsAreNotSaved, STANDBYS_FROM + 14, "`save` has"),
+        (Mutant::CheckpointIgnoresGaps, STANDBYS_FROM + 280, "compacted"),
     ];
     let search = |number: usize| {
         let (mutant, first, symptom) = bugs[number];
@@ -99,9 +99,9 @@ fn random_seeds_find_each_deliberate_bug() {
                 why.contains(symptom) && simulate(Options { host: World::Heap, seed, mutant: None, is_printing: false }).is_ok();
             is_the_bug.then(|| format!("{mutant:?} dies in seed {seed}: {why}"))
         };
-        (first..first + 2_000).step_by(2).find_map(find).ok_or(mutant)
+        (first..first + 2_000).step_by(2).find_map(find).inspect(|death| println!("{death}")).ok_or(mutant)
     };
     for death in workers::all(bugs.len(), workers::processors(), &search) {
-        println!("{}", death.unwrap_or_else(|mutant| panic!("{mutant:?} survives")));
+        death.unwrap_or_else(|mutant| panic!("{mutant:?} survives"));
     }
 }

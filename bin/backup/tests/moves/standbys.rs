@@ -34,7 +34,7 @@ fn serve(it: &Rc<Simulation>, (from, to): (usize, usize), has_faults: bool) -> S
 
 /// Waits for a checkpoint from after this moment, and follows the remedies for stopped copies.
 async fn await_checkpoint(it: &Rc<Simulation>, site: usize) -> Verdict {
-    let (client, since_ms) = (&mut it.client(site), it.agenda.unix_ms());
+    let (client, mut since_ms) = (&mut it.client(site), it.agenda.unix_ms());
     for turn in 1..=200 {
         it.sleep(300 * MS).await;
         let ran =
@@ -47,7 +47,7 @@ async fn await_checkpoint(it: &Rc<Simulation>, site: usize) -> Verdict {
             .chain((ran.said.contains("of topic keys") && ran.said.contains("error: ")).then_some(KEYS))
         {
             let _ = client.delete_topic_async(name).await;
-            return Box::pin(await_checkpoint(it, site)).await;
+            since_ms = it.agenda.unix_ms();
         }
         let told = read_offsets(client, "_ottla-standby").await?.into_values().next();
         if told.is_some_and(|(time_ms, _)| time_ms > since_ms) && ran.said.contains("checkpoint is") {
@@ -75,6 +75,13 @@ pub async fn run(it: &Rc<Simulation>) -> Verdict {
     }
     it.start_traffic(2 * SECOND, 20, false);
     it.sleep(it.below(2 * SECOND)).await;
+    if it.chance(1, 3) {
+        // A slow turn, so that the loss often falls into it.
+        let words = line(it, TARGET, &format!("--standby --from {}", it.address(SOURCE)));
+        services.clear();
+        it.start_traffic(4 * SECOND, 24, false);
+        process::run(it, &words, Fate { latency_us: 5 * MS, killed_at_step: Some(250 + it.below(250)), ..Fate::default() }).await;
+    }
     let has_query = owner.query.is_some();
     drop(owner);
     let brokers = 0..it.site(SOURCE).brokers;
