@@ -1,5 +1,6 @@
 //! `ottla cluster`: shows the state of the cluster, moves replicas, adds and removes controllers, and unregisters brokers.
 
+mod controllers;
 pub(super) mod layout;
 mod moves;
 mod wait;

@@ -36,14 +36,14 @@ impl Moving {
     pub(super) fn balance(&self) -> Result<(), Failed> {
         let client = &mut self.reach.client();
         let mut moves = self.planner(client)?.over_racks().balance(usize::MAX);
-        let fixed = Layout::of_brokers(client)?.with_topics(client)?.fixed;
-        moves.retain(|planned| fixed.iter().all(|name| name.as_str() != planned.from.topic));
+        let layout = Layout::of_brokers(client)?.with_topics(client)?;
+        moves.retain(|planned| layout.fixed.iter().all(|name| name.as_str() != planned.from.topic));
         self.show(&moves)?;
         if !self.dry_run && !moves.is_empty() {
             self.carry_out(client, &moves)?;
             eprintln!("All moves are complete.");
         }
-        Ok(())
+        super::controllers::spread_controllers(client, &layout, self.dry_run)
     }
 
     pub(super) fn drain(&self, broker: i32) -> Result<(), Failed> {
