@@ -110,9 +110,12 @@ fn topic_plans(plan: &ottla_plan::Plan) -> Vec<TopicPlan> {
     for topic in &plan.topics {
         let (partitions, replicas) =
             (i32::try_from(topic.partitions).expect("few"), usize::try_from(topic.replicas).expect("few"));
+        // A shrunk plan may have lost its racks.
+        let racks = plan.count(ottla_plan::Setting::Racks).min(plan.brokers()).min(replicas);
+        let configs = topic.configs.iter().filter(|(name, _)| racks > 1 || name != "min.insync.racks").cloned().collect();
         topics.push(TopicPlan {
             is_frail: loses_disk && replicas == 1,
-            ..TopicPlan::new(&topic.name, partitions, replicas, topic.configs.clone())
+            ..TopicPlan::new(&topic.name, partitions, replicas, configs)
         });
     }
     topics

@@ -36,8 +36,12 @@ impl Cluster {
     }
 
     fn of(shape: Shape, partitions: i32, replicas: &[i32], settings: &[(&str, &str)]) -> Cluster {
+        Cluster::in_world(World::with_shape(1, shape), partitions, replicas, settings)
+    }
+
+    fn in_world(mut world: World, partitions: i32, replicas: &[i32], settings: &[(&str, &str)]) -> Cluster {
         use create_topics::request::{Assignments, Configs, Topics};
-        let mut world = World::with_shape(1, shape);
+
         world.advance(3_000);
         let assignments =
             (0..partitions).map(|partition_index| Assignments { partition_index, broker_ids: replicas.to_vec() }).collect();

@@ -3,18 +3,52 @@
 use super::{Cluster, TOPIC};
 use ottla_core::broker::{Balancer, Upkeep};
 use ottla_core::protocol::ErrorCode;
-use ottla_sim::Shape;
+use ottla_core::random::keyed_below;
+use ottla_sim::{Shape, story::World};
 
 const TWO_RACKS: &[(&str, &str)] = &[("min.insync.racks", "2")];
 
-fn cluster(balancer: Balancer, partitions: i32, replicas: &[i32], settings: &[(&str, &str)]) -> Cluster {
+fn shape(balancer: Balancer) -> Shape {
     let (racks, upkeep) = (["c", "a", "a", "b", "b"].map(str::to_owned).into(), Upkeep { balancer, ..Upkeep::default() });
-    Cluster::of(
-        Shape { founders: 1, racks, upkeep, raft: Default::default(), ..Shape::calm(5, 1) },
-        partitions,
-        replicas,
-        settings,
-    )
+    Shape { founders: 1, racks, upkeep, raft: Default::default(), ..Shape::calm(5, 1) }
+}
+
+fn cluster(balancer: Balancer, partitions: i32, replicas: &[i32], settings: &[(&str, &str)]) -> Cluster {
+    Cluster::of(shape(balancer), partitions, replicas, settings)
+}
+
+/// The world checks each change of the members, and each commit. `SIM_BALANCER_SEEDS` sets the number of seeds.
+#[test]
+fn the_balancer_loses_nothing_among_crashes_and_comes_to_rest() {
+    for seed in 0..crate::heap_seeds::from_environment("SIM_BALANCER_SEEDS", 2) {
+        let host = if seed % 2 == 0 { ottla_sim::World::Heap } else { ottla_sim::World::Madsim };
+        let world = World::with_shards(host, seed, shape(Balancer::On), 1..=4);
+        let mut cluster = Cluster::in_world(world, 5, &[1, 2, 3], &[TWO_RACKS[0], ("ottla.balancer.enable", "true")]);
+        let mut last = 0;
+        cluster.0.advance(60_000);
+        for step in 0..60 {
+            let is_moving =
+                |world: &World| world.broker(0).unwrap().cluster().changed_assignments().any(|(_, it)| it.is_moving());
+            let has_begun = (0..10).any(|_| {
+                cluster.0.advance(100);
+                is_moving(&cluster.0)
+            });
+            if has_begun && keyed_below(seed, &[step], 2) == 0 {
+                let broker = 1 + usize::try_from(keyed_below(seed, &[step, 1], 4)).unwrap();
+                cluster.0.crash(broker);
+                cluster.0.advance(keyed_below(seed, &[step, 2], 2_000));
+                cluster.0.restart(broker);
+            }
+            let offset = cluster.write(10);
+            assert!(offset.is_none_or(|offset| offset > std::mem::replace(&mut last, offset)), "seed {seed}");
+        }
+        let [first, later] = [30_000; 2].map(|ms| {
+            cluster.0.advance(ms);
+            Vec::from_iter(cluster.partitions().into_iter().map(|it| it.replica_nodes))
+        });
+        assert!(first == later && (0..5).all(|id| first.concat().contains(&id)), "seed {seed}: {first:?}, then {later:?}");
+        assert!(cluster.write(10) > Some(last), "seed {seed}");
+    }
 }
 
 #[test]
