@@ -63,9 +63,9 @@ enum Command {
     /// Back up a cluster to a folder or an S3 bucket, and restore it with the same offsets.
     #[command(subcommand, after_help = ottla_backup::BACKUP_EXAMPLES)]
     Backup(ottla_backup::BackupCommand),
-    /// Take over the topics, groups and ACLs of a running Apache Kafka, with the same offsets.
+    /// Take over the topics, groups and ACLs of a running Kafka or Ottla with the same offsets, or be its standby.
     ///
-    /// The command follows Kafka until you run `ottla adopt finish`. It never writes to Kafka. You can stop it and start it again at any time.
+    /// The command follows that source until you run `ottla adopt finish`. It never writes to it. You can stop it and start it again at any time.
     #[command(after_help = ottla_backup::ADOPT_EXAMPLES)]
     Adopt(Box<ottla_backup::Adopt>),
     /// List and verify the objects of tiered storage, and recover a topic from them after its cluster is lost.

@@ -9,6 +9,14 @@ fn values(broker: &Broker) -> [Vec<String>; 2] {
     [0, 1].map(|partition| committed_records(broker, "orders", partition).into_iter().map(|(.., value)| value).collect())
 }
 
+fn follow_until(target: &Broker, from: &Broker, sentence: &str) {
+    let log = target.folder.join("service.log");
+    let _service = Process::start(
+        target.command(&["adopt", "--standby", "--from", &from.address]).stderr(std::fs::File::create(&log).unwrap()),
+    );
+    wait_until(sentence, || std::fs::read_to_string(&log).unwrap().contains(sentence));
+}
+
 fn end(broker: &Broker, partition: i32) -> i64 {
     let (at, client) = (TopicPartition::new(&"orders".into(), partition), &mut connect(broker));
     let leader = client.leader("orders", partition).unwrap();
@@ -22,18 +30,14 @@ fn a_standby_keeps_its_checkpoint_beside_another_source() {
     source.print(&words("topic create spare --partitions 1"));
     other.print(&words("topic create new --partitions 1"));
     connect(&source).set_password("alice", "secret").unwrap();
-    for (from, sentence) in [(&source, "is ready"), (&other, "another cluster")] {
-        let log = target.folder.join("service.log");
-        let _service = Process::start(
-            target.command(&["adopt", "--standby", "--from", &from.address]).stderr(std::fs::File::create(&log).unwrap()),
-        );
-        wait_until(sentence, || std::fs::read_to_string(&log).unwrap().contains(sentence));
-    }
+    follow_until(&target, &source, "is ready");
+    follow_until(&target, &other, "another cluster");
     assert!(connect(&target).users().unwrap().contains_key("alice"));
     target.feed(&words("produce _ottla-standby"), "by mistake\n");
     target.print(&words("topic delete spare"));
     assert!(target.sentence(&words("adopt promote --force"), 1).contains("spare (deleted or opened)"));
     assert_eq!(target.tool(&words("adopt promote --force --skip-damage")).status.code(), Some(1));
+    assert_eq!(target.tool(&words("adopt promote")).status.code(), Some(1));
     target.feed(&words("produce orders"), "open\n");
 }
 
@@ -58,6 +62,7 @@ fn a_promoted_standby_has_whole_transactions_and_the_old_site_saves_the_rest() {
     assert!(target.sentence(&["adopt", "--from", &source.address], 1).contains("add --standby"));
     assert!(target.sentence(&words("adopt promote"), 1).contains("still answers"));
 
+    assert!(target.sentence(&words("adopt finish --without-source"), 1).contains("ottla adopt promote"));
     let report = target.print(&words("adopt promote --force"));
     assert_eq!(target.print(&words("adopt promote")), report);
     assert!(target.tool(&follow).status.success(), "the service ends");
@@ -71,4 +76,24 @@ fn a_promoted_standby_has_whole_transactions_and_the_old_site_saves_the_rest() {
         let text: String = files.map(|file| std::fs::read_to_string(file.unwrap().path()).unwrap()).collect();
         assert!(text.lines().count() == 1 && text.contains(r#""value":"torn""#), "{text}");
     }
+}
+
+#[test]
+fn a_source_from_an_older_backup_gets_no_checkpoint_and_is_saved_whole() {
+    let (source, restored, target) = (start("standby-newer"), start("standby-older"), start("standby-ahead"));
+    let place = source.folder.join("place").display().to_string();
+    source.print(&words("topic create orders --partitions 1"));
+    source.feed(&words("produce orders"), "both\n");
+    source.print(&["backup", "create", "--to", &place]);
+    restored.print(&["backup", "restore", "--from", &place]);
+    source.feed(&words("produce orders"), "one\n");
+    restored.feed(&words("produce orders"), "other\n");
+    connect(&source).set_password("alice", "secret").unwrap();
+    follow_until(&target, &source, "is ready");
+    follow_until(&target, &restored, "was truncated");
+    assert!(connect(&target).users().unwrap().contains_key("alice"));
+    target.print(&words("adopt promote --force"));
+    let saved =
+        restored.print(&["adopt", "save", "--from", &target.address, "--quiet-ms", "0", "--to", &place, "--output", "json"]);
+    assert_eq!(serde_json::from_str::<serde_json::Value>(&saved).unwrap()["saved"][0]["records"], 2, "{saved}");
 }

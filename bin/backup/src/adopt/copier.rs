@@ -136,7 +136,8 @@ impl Copier {
 
     /// Goes on after the batches that a checkpoint has imported.
     fn pass_gate(&mut self) {
-        let Some(gate) = self.gate.as_deref().map(locked) else { return };
+        let Some(mut gate) = self.gate.as_deref().map(locked) else { return };
+        gate.stopped.extend(self.stopped.iter().cloned());
         for (at, cursor) in self.cursors.iter_mut().filter(|(at, cursor)| cursor.is_held && !gate.held.contains(at)) {
             (cursor.is_held, cursor.end) =
                 (false, gate.extents.get(at).map_or(cursor.end, |extent| cursor.end.max(Offset(extent.end))));

@@ -230,6 +230,9 @@ impl Finish {
     }
 
     async fn open_as_they_are(&self) -> Result<()> {
+        if Journal::standing(&self.options.reach).await?.flatten().is_some() {
+            return Err("this cluster is a standby; `ottla adopt promote` opens it with whole transactions".into());
+        }
         let mut copies = Cluster::target(&self.options.reach).topics(&self.options.selection).await?;
         copies.retain(|_, copy| origin(copy).is_some());
         if copies.is_empty() {

@@ -31,6 +31,7 @@ pub const ADOPT_EXAMPLES: &str = "\
 Examples:
   ottla adopt --from localhost:19092 --dry-run
   ottla adopt --from localhost:19092
+  ottla adopt --from localhost:19092 --standby
   ottla adopt status
   ottla adopt verify
   ottla adopt finish";
@@ -46,7 +47,8 @@ pub struct Adopt {
     /// Change nothing. List the topics that would come along, and all that can't.
     #[arg(long)]
     dry_run: bool,
-    /// Keep this cluster ready for `ottla adopt promote`, with whole transactions. An Ottla's users come along too.
+    /// Keep this cluster ready for `ottla adopt promote`, with whole transactions. The source may be an Ottla. Its users then
+    /// come along, and its commits pause for a moment in each checkpoint.
     #[arg(long)]
     standby: bool,
     #[command(flatten)]

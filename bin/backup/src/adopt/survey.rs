@@ -2,6 +2,7 @@
 
 use crate::cluster::Cluster;
 use crate::error::{Error, Result, some_of};
+use crate::host;
 use crate::mutant::Mutant;
 use crate::origin::Origin;
 use crate::parallel::Threads;
@@ -12,6 +13,7 @@ use ottla_core::protocol::ErrorCode;
 use ottla_tools::cli::{Reach, host_and_port, print_notice};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
+use std::time::Duration;
 
 pub(super) const NOTHING_ADOPTED: &str =
     "no such topic is being adopted: `ottla adopt --from HOST:PORT` has not begun, or is finished";
@@ -21,7 +23,7 @@ pub(super) const REMEDY: &str =
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Options {
-    /// Addresses of Kafka's brokers, separated by commas. The commands status, verify and finish remember them.
+    /// Addresses of the source's brokers, separated by commas. The commands status, verify and finish remember them.
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', value_parser = host_and_port)]
     pub from: Vec<String>,
     /// A Kafka client's properties file with the settings for TLS and SASL at the source. --command-config has those for Ottla.
@@ -115,8 +117,14 @@ impl Clusters {
     pub(super) async fn survey(&mut self, selection: &Selection) -> Result<Survey> {
         let mut copies = self.target.topics(selection).await?;
         let mut survey = Survey { own_ids: ids(&copies), ..Survey::default() };
+        let began = host::now();
         let originals =
             self.source.topics(selection).await.map_err(|error| format!("the source (see --from and --from-config): {error}"))?;
+        if host::since(began) > Duration::from_secs(2) {
+            // The source was away, and the user may have opened the copies meanwhile.
+            copies = self.target.topics(selection).await?;
+            survey.own_ids = ids(&copies);
+        }
         for (name, original) in originals {
             let Some(copy) = copies.remove(&name) else {
                 survey.new.push(original);

@@ -15,6 +15,8 @@ pub(in crate::adopt) struct Gate {
     pub held: BTreeSet<TopicPartition>,
     /// The partitions in which the source has lacked offsets.
     pub gaps: BTreeSet<TopicPartition>,
+    /// The partitions that a copier has given up since the last turn.
+    pub stopped: BTreeSet<TopicPartition>,
     /// The cut of the last checkpoint.
     pub extents: Extents,
 }

@@ -87,6 +87,8 @@ pub(super) type Forks = BTreeMap<String, Vec<Fork>>;
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(super) struct Fork {
     pub end: i64,
+    /// The first offset, the number of records and the CRC of the batch before that end.
+    pub last: Option<(i64, i32, u32)>,
     /// The first offset of each transaction that the promotion has aborted, by its producer.
     pub aborted: BTreeMap<i64, i64>,
 }
@@ -269,7 +271,7 @@ mod tests {
             assert_eq!(encode(&decode::<T>(text.as_bytes()).unwrap()).unwrap(), text.as_bytes());
         }
         check::<Vec<Entry>>(r#"[{"Batches":{"copy":"A","partition":2}},{"State":{"first":7}},"Promoted","Forks"]"#);
-        check::<Forks>(r#"{"A":[{"end":9,"aborted":{"1000":4}}]}"#);
+        check::<Forks>(r#"{"A":[{"end":9,"last":[7,2,55],"aborted":{"1000":4}}]}"#);
         check::<State>(concat!(
             r#"{"own":{"acls":[],"users":["admin"]},"checkpoint":{"time_ms":5,"topics":{"t":{"id":"A","extents":[{"start":1,"end":9}]}},"#,
             r#""stale":["u"],"groups":{},"settings":[],"quotas":[],"misread":null,"doubted":["t"]}}"#

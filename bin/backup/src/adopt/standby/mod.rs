@@ -25,7 +25,7 @@ use super::survey::{Clusters, DELETED, Options, Survey, or_nothing, origin};
 use crate::access::{acl_of, acl_row};
 use crate::backup::cut::Cut;
 use crate::cluster::{Leader, Offsets};
-use crate::error::{Result, some_of};
+use crate::error::{Error, Result, some_of};
 use crate::groups::keep_topics;
 use crate::host::{self, say};
 use crate::mutant::Mutant;
@@ -106,6 +106,18 @@ impl<'a> Standby<'a> {
         if survey.followed.is_empty() {
             return Ok(());
         }
+        if let Some(topic) = survey.originals().find(|it| it.import().is_some()) {
+            self.leaders.clear();
+            return Err(format!("the source itself has not finished the restore or adoption of {}", topic.name).into());
+        }
+        // A source from an older backup has older users and ACLs. One that lacks a leader must not hold up a revocation.
+        let known = Vec::from_iter(survey.partitions().into_iter().map(|(_, at)| at));
+        clusters.forget_leaders();
+        if let Ok(extents) = clusters.source.extents(&known).await
+            && let Err(error @ Error::Other(_)) = self.require_same_logs(clusters, &extents).await
+        {
+            return Err(error);
+        }
         if self.is_of_ottla {
             let users = clusters.source.users().await?;
             clusters.target.during(survey.copies(), async |it| it.replace_users(&users, &own.users).await).await?;
@@ -167,12 +179,13 @@ impl<'a> Standby<'a> {
         if let Some((name, why)) = survey.stopped.iter().find(|(_, why)| **why != DELETED) {
             return Err(format!("topic {name} has stopped: {why}; delete it in the standby to copy it again").into());
         }
-        if let Some(topic) = survey.originals().find(|it| it.import().is_some()) {
-            return Err(format!("the source itself has not finished the restore or adoption of {}", topic.name).into());
-        }
+
         clusters.forget_leaders();
         survey.require_copies()?;
-        if survey.followed.is_empty() || self.is_first_copy(clusters, survey).await? {
+        if survey.followed.is_empty() {
+            return Err("the source has no topic yet".into());
+        }
+        if self.is_first_copy(clusters, survey).await? {
             return Ok(());
         }
         let mut settings = or_nothing("settings of groups", clusters.source.settings().await)?;
@@ -274,7 +287,7 @@ impl<'a> Standby<'a> {
         let kept_ms = original.setting("delete.retention.ms").and_then(|it| it.parse().ok()).unwrap_or(0);
         let is_sparse = self.sparse.as_ref().is_none_or(|sparse| original.partitions().any(|at| sparse.contains(&at)));
         let is_late = original.is_compacted() && is_sparse && host::unix_ms() - before.time_ms >= kept_ms;
-        is_misread || is_late
+        is_misread || is_late || before.stale.contains(&original.name)
     }
 
     /// Compares the doubted topics with the source. No further checkpoint follows until they are equal, or deleted.
@@ -318,8 +331,12 @@ impl<'a> Standby<'a> {
 /// Says how old the checkpoint is, if the cluster is a standby.
 pub(super) async fn tell_lag(options: &Options) -> Result<()> {
     match Journal::standing(&options.reach).await? {
-        Some(Some(time_ms)) => say!("The standby's checkpoint is {} ms old.", host::unix_ms().saturating_sub(time_ms).max(0)),
+        Some(Some(time_ms)) => say!(
+            "The standby's checkpoint is {} ms old. If the source is lost, run `ottla adopt promote`.",
+            host::unix_ms().saturating_sub(time_ms).max(0)
+        ),
         Some(None) => say!("The standby has not finished its first copy."),
+        None if Journal::is_promoted(&options.reach).await? => say!("This cluster was a standby, and is promoted."),
         None => {}
     }
     Ok(())

@@ -57,7 +57,10 @@ impl Promote {
             unmark(finisher, |_| true).await?;
             journal.forget_time().await?;
             let forks = content.forks.as_ref().ok_or("`ottla adopt finish` has opened this standby already")?;
-            return self.report(checkpoint_of(&content)?, forks, target.topics(&Selection::default()).await?.values());
+            let (checkpoint, topics) = (checkpoint_of(&content)?, target.topics(&Selection::default()).await?);
+            self.report(checkpoint, forks, topics.values())?;
+            let gone = checkpoint.topics.keys().filter(|name| !topics.get(*name).is_some_and(|topic| checkpoint.has(topic)));
+            return require_none(&some_of(gone.chain(&checkpoint.doubted)));
         }
         // A refusal should leave the standby at work.
         let (checkpoint, _) = self.usable(&content, &survey)?;
@@ -84,7 +87,7 @@ impl Promote {
         self.open(target, finisher, checkpoint, &survey).await?;
         journal.forget_time().await?;
         self.report(checkpoint, &forks, copies.into_iter())?;
-        if damaged.is_empty() { Ok(()) } else { Err(format!("the topics are open, but that does not hold for {damaged}").into()) }
+        require_none(damaged)
     }
 
     /// The checkpoint without the copies that are gone, and the names of those and the doubted ones.
@@ -139,10 +142,13 @@ impl Promote {
                         );
                     }
                 }
+                let last = if start < ends[&at] { target.batches(&at, ends[&at] - 1..ends[&at]).next().await? } else { None };
+                let last = last.map(|it| (it.header.base_offset.0, it.header.record_count, it.header.crc));
                 let producers = target.client.producers_async(&at, None).await?.into_iter();
                 let open = producers.filter(|it| it.current_txn_start_offset >= 0 && !Mutant::AbortedRecordsAreNotSaved.is_on());
                 forks.push(Fork {
                     end: ends[&at],
+                    last,
                     aborted: open.map(|it| (it.producer_id, it.current_txn_start_offset)).collect(),
                 });
             }
@@ -186,7 +192,7 @@ impl Promote {
         let time = ottla_system::datetime::format(time, "yyyy-MM-dd HH:mm:ss.SSS") + " UTC";
         let mut summary = Section::new("checkpoint", &["whole until", "timestamp"]);
         summary.row(vec![time.as_str().into(), Some(checkpoint.time_ms).into()]);
-        let mut lost = Section::new("lost", &["topic", "partition", "lost from offset", "aborted transactions"]);
+        let mut lost = Section::new("lost", &["topic", "partition", "may lack from offset", "aborted transactions"]);
         for topic in topics {
             for (number, fork) in forks.get(original_id(topic)).into_iter().flatten().enumerate() {
                 lost.row(vec![topic.name.as_str().into(), number.into(), Some(fork.end).into(), fork.aborted.len().into()]);
@@ -206,6 +212,14 @@ impl Promote {
              offsets, settings and ACLs may be lost. If the old site comes back, keep clients away from it, and run `ottla adopt save`."
         );
         Ok(())
+    }
+}
+
+fn require_none(damaged: &str) -> Result<()> {
+    if damaged.is_empty() {
+        Ok(())
+    } else {
+        Err(format!("the topics are open, but these may differ from the checkpoint: {damaged}").into())
     }
 }
 

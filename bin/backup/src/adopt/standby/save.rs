@@ -12,6 +12,7 @@ use crate::cluster::Cluster;
 use crate::error::{Result, some_of};
 use crate::fetch::Batch;
 use crate::host::{self, Store, say};
+use crate::progress::warn;
 use crate::topics::Topic;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -74,7 +75,14 @@ impl Save {
         let id = |at: &TopicPartition| &topics[at.topic.as_str()].id;
         let fork = |at: &TopicPartition| forks.get(id(at)).and_then(|all| all.get(usize::try_from(at.partition).ok()?)).cloned();
         let save = async |old: &mut Cluster, at: &TopicPartition| {
-            save(old, &store, (at, id(at)), &extents[at], &fork(at).unwrap_or_default()).await
+            let mut fork = fork(at).unwrap_or_default();
+            if fork.is_of_another_log(old, at, &extents[at]).await? {
+                warn(format!(
+                    "the old site had truncated {at}, so the files have all its records, also those that both clusters have"
+                ));
+                fork = Fork::default();
+            }
+            save(old, &store, (at, id(at)), &extents[at], &fork).await
         };
         let counts = options.threads.map(&partitions, old_site, save).await?;
         require_rest(old, &extents).await.map_err(of_old_site)?;
@@ -102,6 +110,17 @@ impl Save {
 impl Fork {
     fn first(&self) -> i64 {
         self.aborted.values().copied().min().unwrap_or(self.end)
+    }
+
+    async fn is_of_another_log(&self, old: &mut Cluster, at: &TopicPartition, extent: &Range<i64>) -> Result<bool> {
+        let Some((base, count, crc)) = self.last.filter(|(_, count, _)| *count > 0 && extent.contains(&(self.end - 1))) else {
+            return Ok(extent.end < self.end);
+        };
+        let found = old.batches(at, self.end - 1..self.end).next().await?.map(|it| it.header).filter(|it| it.record_count > 0);
+        // A compaction may have taken records out of either batch.
+        Ok(found.is_some_and(|it| {
+            (it.base_offset.0, it.offset_end().0) != (base, self.end) || it.record_count == count && it.crc != crc
+        }))
     }
 
     fn lacks(&self, Batch { header, .. }: &Batch) -> bool {

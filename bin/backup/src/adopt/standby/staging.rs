@@ -25,7 +25,14 @@ const STALL_MAX: Duration = Duration::from_secs(3);
 impl Standby<'_> {
     /// A new leader of the source may have truncated its log. A held copier would not notice that.
     pub(super) async fn require_same_logs(&mut self, clusters: &mut Clusters, cut: &Extents) -> Result<()> {
-        self.leaders.retain(|at, _| cut.contains_key(at));
+        {
+            // A restored source may have the same leaders in the same epochs.
+            let mut gate = locked(&self.gate);
+            let has_grown =
+                |at: &TopicPartition| cut.get(at).is_some_and(|now| gate.extents.get(at).is_none_or(|then| then.end <= now.end));
+            self.leaders.retain(|at, _| has_grown(at) && !gate.stopped.contains(at));
+            gate.stopped.clear();
+        }
         for at in cut.keys() {
             let leader = clusters.source.leader(at).await?;
             if self.leaders.get(at) == Some(&leader) {
