@@ -218,7 +218,7 @@ def follow_with_a_break(main_site: Centre, spare: Centre, first: Applications) -
 
 def lose(main_site: Centre, spare: Centre, first: Applications) -> None:
     following = follow_with_a_break(main_site, spare, first)
-    promote, lists = spare.command(f"adopt promote --from-config {main_site.login()} --output json"), main_site.lists()
+    promote, lists = spare.command("adopt promote --output json"), main_site.lists()
     outcome(promote).expect_failure("a promotion beside a running source", "still answers")
     archive = Transactions(main_site.cluster, "history", "archive").begin(["committed too late"])
     certain = len(first.told("sold"))

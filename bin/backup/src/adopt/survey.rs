@@ -18,8 +18,8 @@ use std::time::Duration;
 pub(super) const NOTHING_ADOPTED: &str =
     "no such topic is being adopted: `ottla adopt --from HOST:PORT` has not begun, or is finished";
 pub(super) const DELETED: &str = "the source has deleted the topic";
-pub(super) const REMEDY: &str =
-    "delete the topic in Ottla to copy it again, or keep the copy with `ottla adopt finish --without-source --topic NAME`";
+pub(super) const REMEDY: &str = "delete the topic in Ottla to copy it again, or keep the copy with `ottla adopt finish --without-source --topic NAME` \
+    (in a standby: `ottla adopt promote`)";
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Options {

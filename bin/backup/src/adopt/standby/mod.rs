@@ -22,7 +22,7 @@ pub(super) use self::save::Save;
 use self::journal::{Checkpoint, Copied, Entry, Own, State};
 use super::acls::AclChoice;
 use super::survey::{Clusters, DELETED, Options, Survey, or_nothing, origin};
-use crate::access::{acl_of, acl_row};
+use crate::access::{Users, acl_of, acl_row};
 use crate::backup::cut::Cut;
 use crate::cluster::{Leader, Offsets};
 use crate::error::{Error, Result, some_of};
@@ -33,6 +33,7 @@ use crate::parallel::locked;
 use crate::progress::warn;
 use crate::topics::{Selection, Topic};
 use ottla_client::{LATEST, Resource, TopicPartition};
+use ottla_core::security::Acl;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -41,6 +42,8 @@ use std::time::Duration;
 const REST_MIN: Duration = Duration::from_millis(250);
 const REST_PER_PAUSE: u32 = 9;
 const WARNING_INTERVAL: Duration = Duration::from_secs(5);
+/// After so long without a turn, the source may have been replaced.
+const AWAY_MIN: Duration = Duration::from_secs(5);
 const PROMOTED: &str = "this cluster was promoted, so it is no standby any more";
 
 pub(super) struct Standby<'a> {
@@ -60,6 +63,9 @@ pub(super) struct Standby<'a> {
     leaders: BTreeMap<TopicPartition, Leader>,
     /// Since when no turn has succeeded, or the last warning of that.
     failing_since: Option<Duration>,
+    /// The source's users and ACLs at the last look, and the end of the last turn.
+    access: (Users, Option<BTreeSet<Acl>>),
+    turned_at: Duration,
     pub rest: Duration,
     pub is_promoted: bool,
 }
@@ -89,6 +95,8 @@ impl<'a> Standby<'a> {
             sparse,
             leaders: BTreeMap::new(),
             failing_since: None,
+            access: Default::default(),
+            turned_at: host::now(),
             rest: REST_MIN,
             is_promoted,
         })
@@ -106,9 +114,14 @@ impl<'a> Standby<'a> {
         if survey.followed.is_empty() {
             return Ok(());
         }
-        if let Some(topic) = survey.originals().find(|it| it.import().is_some()) {
+        require_no_import(survey.followed.iter().filter(|pair| checkpoint.has(&pair.copy)).map(|pair| &pair.original))
+            .inspect_err(|_| self.leaders.clear())?;
+        let users = if self.is_of_ottla { clusters.source.users().await? } else { Users::new() };
+        let access = (users.clone(), or_nothing("ACLs", clusters.source.acls().await)?);
+        let was_away = host::since(self.turned_at) > self.rest.saturating_add(AWAY_MIN);
+        if std::mem::replace(&mut self.access, access) != self.access || was_away {
             self.leaders.clear();
-            return Err(format!("the source itself has not finished the restore or adoption of {}", topic.name).into());
+            self.state.take_if(|_| !std::mem::take(&mut self.staged).is_empty());
         }
         // A source from an older backup has older users and ACLs. One that lacks a leader must not hold up a revocation.
         let known = Vec::from_iter(survey.partitions().into_iter().map(|(_, at)| at));
@@ -119,7 +132,6 @@ impl<'a> Standby<'a> {
             return Err(error);
         }
         if self.is_of_ottla {
-            let users = clusters.source.users().await?;
             clusters.target.during(survey.copies(), async |it| it.replace_users(&users, &own.users).await).await?;
         }
         let own_acls = own.acls.iter().filter_map(acl_of).collect();
@@ -176,6 +188,7 @@ impl<'a> Standby<'a> {
         let mut state = self.resume(clusters).await?;
         self.verify(survey, &mut state).await?;
         require_no_open_topic(survey)?;
+        require_no_import(survey.originals())?;
         if let Some((name, why)) = survey.stopped.iter().find(|(_, why)| **why != DELETED) {
             return Err(format!("topic {name} has stopped: {why}; delete it in the standby to copy it again").into());
         }
@@ -312,6 +325,7 @@ impl<'a> Standby<'a> {
 
     /// Warns at intervals while turns fail. Single ones do in any election.
     pub(super) fn note(&mut self, outcome: Result<()>) {
+        self.turned_at = host::now();
         match (outcome, self.failing_since) {
             (Ok(()), _) => self.failing_since = None,
             (Err(error), Some(since)) if host::since(since) >= WARNING_INTERVAL => {
@@ -340,6 +354,11 @@ pub(super) async fn tell_lag(options: &Options) -> Result<()> {
         None => {}
     }
     Ok(())
+}
+
+fn require_no_import<'a>(mut originals: impl Iterator<Item = &'a Topic>) -> Result<()> {
+    let name = originals.find(|it| it.import().is_some()).map(|topic| &topic.name);
+    name.map_or(Ok(()), |name| Err(format!("the source itself has not finished the restore or adoption of {name}").into()))
 }
 
 fn require_no_open_topic(survey: &Survey) -> Result<()> {

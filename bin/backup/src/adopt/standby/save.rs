@@ -95,7 +95,7 @@ impl Save {
         }
         report.add(section);
         host::report(&self.print, &report)?;
-        say!("{} records are only in the old site, and now in {}.", counts.iter().sum::<usize>(), store.place());
+        say!("Saved {} record(s) in {}.", counts.iter().sum::<usize>(), store.place());
         let expired = some_of(partitions.iter().filter(|at| fork(at).unwrap_or_default().first() < extents[*at].start));
         if expired.is_empty() {
             return Ok(());
