@@ -3,6 +3,7 @@
 use super::layout::Layout;
 use crate::cli::Failed;
 use crate::client::Client;
+use ottla_client::Resource;
 use ottla_core::protocol::ErrorCode;
 use std::collections::BTreeMap;
 
@@ -14,6 +15,15 @@ fn next_swap(racks: &BTreeMap<i32, &str>, voters: &[i32]) -> Option<(i32, i32)> 
     (crowd(&from) > crowd(&to) + 1).then_some((*from, *to))
 }
 
+/// A drained broker is about to stop. One that is down gets no vote either.
+fn is_cordoned(client: &mut Client, broker: i32) -> bool {
+    let resource = Resource { kind: Resource::BROKER, name: broker.to_string() };
+    client.address(broker).is_err()
+        || !client
+            .configs(&resource, &["cordoned.log.dirs".into()])
+            .is_ok_and(|all| all.iter().all(|it| it.value.as_deref().is_none_or(str::is_empty)))
+}
+
 pub(super) fn spread_controllers(client: &mut Client, layout: &Layout, is_dry_run: bool) -> Result<(), Failed> {
     if layout.rack_count() < 2 {
         return Ok(());
@@ -21,6 +31,10 @@ pub(super) fn spread_controllers(client: &mut Client, layout: &Layout, is_dry_ru
     let mut racks = BTreeMap::from_iter(layout.racks.keys().filter_map(|node| Some((*node, layout.rack_of(*node)?))));
     let mut voters = Vec::from_iter(client.controllers()?.current_voters.iter().map(|voter| voter.replica_id));
     while let Some((from, to)) = next_swap(&racks, &voters) {
+        if is_cordoned(client, to) {
+            racks.remove(&to);
+            continue;
+        }
         match if is_dry_run { Ok(()) } else { client.add_controller(to) } {
             // It is down, or lacks the role.
             Err(failure) if failure.is(ErrorCode::InvalidRequest) => {
@@ -41,6 +55,14 @@ pub(super) fn spread_controllers(client: &mut Client, layout: &Layout, is_dry_ru
         );
         voters.retain(|voter| *voter != from);
         voters.push(to);
+    }
+    let crowded = voters.iter().find(|one| {
+        voters.iter().any(|other| other != *one && racks.get(other).is_some_and(|rack| racks.get(one) == Some(rack)))
+    });
+    if let Some(spare) = crowded.filter(|_| voters.len().is_multiple_of(2)) {
+        eprintln!(
+            "The number of controllers is even, and a rack has several. Consider `ottla cluster remove-controller {spare}`."
+        );
     }
     Ok(())
 }
