@@ -59,10 +59,17 @@ def deletions_work_without_the_bulk_request(site: Site) -> None:
     use_backups_and_tiers(site)
 
 
+def has_order(path: Path) -> bool:
+    try:
+        return b"order-" in path.read_bytes()
+    except FileNotFoundError:  # a temporary file of the server
+        return False
+
+
 def expect_encryption(site: Site, kind: str) -> None:
     def readable() -> list[str]:
         files = [path for path in Path(site.s3.folder, "data", site.s3.bucket, site.name).rglob("*") if path.is_file()]
-        return [str(path) for path in files if b"order-" in path.read_bytes()]
+        return [str(path) for path in files if has_order(path)]
 
     def rule(request: Request) -> tuple[int, str] | None:
         return (403, "AccessDenied") if request.command == "PUT" and request.headers["x-amz-server-side-encryption"] != kind else None
