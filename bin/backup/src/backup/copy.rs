@@ -197,7 +197,7 @@ impl<'a> Copier<'a> {
     }
 
     /// Copies a partition up to the end of `extent`. Returns whether each new offset still had its record. If not, a record after that
-    /// end may have replaced it, or its consumer may have deleted it.
+    /// end may have replaced it, or its consumer may have deleted it. All records after that end are younger than `began`.
     pub(super) async fn copy(
         &self,
         cluster: &mut Cluster,
@@ -205,8 +205,9 @@ impl<'a> Copier<'a> {
         topic: &Topic,
         at: &TopicPartition,
         extent: Range<i64>,
+        began: Duration,
     ) -> Result<bool> {
-        let (folder, began) = (folder(topic, at.partition), host::now());
+        let folder = folder(topic, at.partition);
         let read_at = if topic.is_compacted() { locked(&self.read_at).insert(folder.clone(), began) } else { None };
         let (start, end) = self.with_log(&folder, |log| (log.start, log.end));
         // After the restore of an older backup, the partition may begin with records that the newest backup lacks.

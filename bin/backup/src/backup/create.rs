@@ -211,8 +211,9 @@ impl Create {
             let (began, topics) = (host::now(), self.topics(cluster).await?);
             cluster.await_leaders(&topics).await?;
             let partitions: Vec<_> = topics.iter().flat_map(Topic::partitions).filter(|at| !cluster.away.contains(at)).collect();
-            let is_whole =
-                self.pass(copier, &topics, &cluster.retry(async |cluster| cluster.extents(&partitions).await).await?).await?;
+            let is_whole = self
+                .pass(copier, began, &topics, &cluster.retry(async |cluster| cluster.extents(&partitions).await).await?)
+                .await?;
             if is_whole && host::since(began) < SHORT_PASS {
                 break;
             }
@@ -222,6 +223,7 @@ impl Create {
 
     async fn finish(&self, cluster: &mut Cluster, copier: &Copier<'_>) -> Result<(Vec<Topic>, Cut)> {
         let topics = self.topics(cluster).await?;
+        let began = host::now();
         let cut = Cut::take(cluster, &topics).await?;
         cut.check_commits(cluster).await?;
         // A transaction before the cut may have written to a topic that is newer than the list.
@@ -229,7 +231,7 @@ impl Create {
         if !self.open_topics(newest)?.iter().map(|topic| &topic.id).eq(topics.iter().map(|topic| &topic.id)) {
             return Err("a topic was created or deleted".into());
         }
-        if !self.pass(copier, &topics, &cut.extents).await? {
+        if !self.pass(copier, began, &topics, &cut.extents).await? {
             return Err("compaction or a deletion removed records before the backup had them".into());
         }
         cut.check_leaders(cluster, &topics).await?;
@@ -237,7 +239,7 @@ impl Create {
     }
 
     /// Copies all partitions that have an extent. Returns whether each new offset still had its record.
-    async fn pass(&self, copier: &Copier<'_>, topics: &[Topic], extents: &Extents) -> Result<bool> {
+    async fn pass(&self, copier: &Copier<'_>, began: Duration, topics: &[Topic], extents: &Extents) -> Result<bool> {
         copier.write_draft(topics).await?;
         let partitions = topics.iter().flat_map(|topic| topic.partitions().map(move |at| (topic, at)));
         let partitions: Vec<_> = partitions.filter(|(_, at)| extents.contains_key(at)).collect();
@@ -247,7 +249,7 @@ impl Create {
             .map(
                 &partitions,
                 || self.cluster(),
-                async |cluster, (topic, at)| copier.copy(cluster, topics, topic, at, extents[at].clone()).await,
+                async |cluster, (topic, at)| copier.copy(cluster, topics, topic, at, extents[at].clone(), began).await,
             )
             .await?;
         Ok(!whole.contains(&false))
