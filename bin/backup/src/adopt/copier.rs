@@ -256,7 +256,7 @@ impl Copier {
         let (mut run, bytes) = (ImportRun::new(cursor.end), fetched.batches.iter().map(|batch| batch.bytes.len() as u64).sum());
         if !self.share[at].is_compacted {
             fetched.batches.into_iter().try_for_each(|batch| run.push(&batch.header, batch.bytes))?;
-        } else if let Some(with_aborts) = self.clusters.compacted_run(at, cursor.end, fetched.batches).await? {
+        } else if let Some(with_aborts) = self.clusters.compacted_run(at, cursor.end, fetched.batches, None).await? {
             run = with_aborts;
         } else {
             return Ok(self.stop(at, &format!("the copy may have missed the end of a transaction; {REMEDY}")));

@@ -14,15 +14,17 @@ use ottla_core::protocol::messages::describe_producers::response::ActiveProducer
 use ottla_core::record::ImportRun;
 
 impl Clusters {
-    /// The run for these batches of a compacted topic. The copy must end at `end`. `None` if the aborts find too few free offsets.
+    /// The run for these batches of a compacted topic. The copy must end at `end`, unless the caller knows the transactions that
+    /// are `open` there. `None` if the aborts find too few free offsets.
     pub(super) async fn compacted_run(
         &mut self,
         at: &TopicPartition,
         end: Offset,
         batches: Vec<Batch>,
+        open: Option<Vec<ActiveProducers>>,
     ) -> Result<Option<ImportRun>> {
         let mut unmarked =
-            if super::standby::is_dense(end.0, &batches) { Vec::new() } else { self.without_records(at, end).await? };
+            if super::standby::is_dense(end.0, &batches) { Vec::new() } else { self.without_records(at, end, open).await? };
         let mut run = ImportRun::new(end);
         for Batch { header, bytes } in batches {
             let free_end = if header.record_count == 0 { header.offset_end() } else { header.base_offset };
@@ -40,8 +42,16 @@ impl Clusters {
     }
 
     /// The copy's open transactions of which the source has no record before `end`.
-    async fn without_records(&mut self, at: &TopicPartition, end: Offset) -> Result<Vec<ActiveProducers>> {
-        let mut open = self.target.client.producers_async(at, None).await?;
+    async fn without_records(
+        &mut self,
+        at: &TopicPartition,
+        end: Offset,
+        known: Option<Vec<ActiveProducers>>,
+    ) -> Result<Vec<ActiveProducers>> {
+        let mut open = match known {
+            Some(open) => open,
+            None => self.target.client.producers_async(at, None).await?,
+        };
         open.retain(|producer| producer.current_txn_start_offset >= 0);
         let Some(first) = open.iter().map(|producer| producer.current_txn_start_offset).min() else { return Ok(open) };
         let start = self.source.extent(at).await?.start;

@@ -32,13 +32,13 @@ pub(in crate::adopt) fn is_dense(from: i64, batches: &[Batch]) -> bool {
 }
 
 impl Gate {
-    /// Drops the batches from the first commit marker on, and returns whether there is one.
+    /// Drops the batches if one is a commit marker, and returns whether it has. So a held copy has nothing on its way.
     pub(in crate::adopt) fn holds(&mut self, at: &TopicPartition, from: i64, batches: &mut Vec<Batch>) -> bool {
-        let first = batches.iter().position(is_commit).filter(|_| !self.is_open && !Mutant::CommitsPassTheGate.is_on());
-        batches.truncate(first.unwrap_or(usize::MAX));
+        let is_held = !self.is_open && batches.iter().any(is_commit) && !Mutant::CommitsPassTheGate.is_on();
+        batches.retain(|_| !is_held);
         self.gaps.extend((!is_dense(from, batches)).then(|| at.clone()));
-        self.held.extend(first.map(|_| at.clone()));
-        first.is_some()
+        self.held.extend(is_held.then(|| at.clone()));
+        is_held
     }
 
     /// The highest start that a copy may have.

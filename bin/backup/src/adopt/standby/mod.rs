@@ -54,7 +54,7 @@ pub(super) struct Standby<'a> {
     /// As in the journal, with all its batches imported. `None` if a failure may have changed that.
     state: Option<State>,
     /// How far the journal has each partition since then, by the id of its copy and its number.
-    staged: BTreeMap<(String, i32), i64>,
+    staged: BTreeMap<(String, i32), staging::Staged>,
     /// The first checkpoint waits until the copies have these offsets.
     goal: Option<Offsets>,
     /// The partitions that have lacked offsets since the last checkpoint. `None` if an earlier process may know of more.

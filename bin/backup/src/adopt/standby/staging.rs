@@ -12,6 +12,7 @@ use crate::parallel::locked;
 use crate::topics::{Pair, Topic};
 use ottla_client::{LATEST, TopicPartition};
 use ottla_core::ids::Offset;
+use ottla_core::protocol::messages::describe_producers::response::ActiveProducers;
 use ottla_core::record::ImportRun;
 use ottla_tools::cli::Reach;
 use std::collections::BTreeMap;
@@ -21,6 +22,48 @@ use std::time::Duration;
 const COPIERS_POLL: Duration = Duration::from_millis(25);
 /// A turn gives up after so long without progress, because the survey may be out of date.
 const STALL_MAX: Duration = Duration::from_secs(3);
+
+/// A copy as it will be after the import of its staged batches.
+pub(super) struct Staged {
+    end: i64,
+    /// Its open transactions, if it is compacted.
+    open: Vec<ActiveProducers>,
+}
+
+impl Staged {
+    /// Continues a compacted copy up to `end`. Returns the batches, with aborts for the markers that the source has removed.
+    async fn add_compacted(
+        &mut self,
+        clusters: &mut Clusters,
+        at: &TopicPartition,
+        end: i64,
+        mut batches: Vec<Batch>,
+    ) -> Result<Vec<Batch>> {
+        let parts = |run: ImportRun| take_batches(&mut run.records().concat().into());
+        let from = batches.first().map_or(Offset(self.end), |first| first.header.base_offset.min(Offset(self.end)));
+        let mut rest = ImportRun::new(batches.last().map_or(from, |last| last.header.offset_end()));
+        rest.skip_to(Offset(end))?;
+        batches.extend(parts(rest)?);
+        let run = clusters.compacted_run(at, from, batches, Some(self.open.clone())).await?;
+        let batches =
+            parts(run.ok_or_else(|| format!("{at} may have missed the end of a transaction; delete the topic in the standby"))?)?;
+        for Batch { header, .. } in &batches {
+            self.end = header.offset_end().0;
+            if header.is_control() {
+                self.open.retain(|it| it.producer_id != header.producer_id);
+            } else if header.is_transactional() && self.open.iter().all(|it| it.producer_id != header.producer_id) {
+                self.open.push(ActiveProducers {
+                    producer_id: header.producer_id,
+                    producer_epoch: header.producer_epoch.into(),
+                    last_timestamp: header.max_timestamp,
+                    current_txn_start_offset: header.base_offset.0,
+                    ..Default::default()
+                });
+            }
+        }
+        Ok(batches)
+    }
+}
 
 impl Standby<'_> {
     /// A new leader of the source may have truncated its log. A held copier would not notice that.
@@ -57,11 +100,12 @@ impl Standby<'_> {
         let mut behind = BTreeMap::from_iter(survey.partitions().into_iter().map(|(pair, at)| (at, pair)));
         let (mut last, mut moved_at) = (BTreeMap::new(), host::now());
         loop {
+            let held = locked(&self.gate).held.clone();
             let mut ends = clusters.target.offsets(&Vec::from_iter(behind.keys().cloned()), LATEST).await?;
             let mut asked = BTreeMap::<i32, Vec<_>>::new();
             for (at, end) in &mut ends {
-                *end = self.staged.get(&(behind[at].copy.id.clone(), at.partition)).map_or(*end, |staged| *staged.max(end));
-                let is_held = locked(&self.gate).held.contains(at);
+                *end = self.staged.get(&(behind[at].copy.id.clone(), at.partition)).map_or(*end, |staged| staged.end.max(*end));
+                let is_held = held.contains(at);
                 let from = if is_held { cut[at].start.max(*end) } else { *end };
                 if from >= cut[at].end {
                     behind.remove(at);
@@ -85,7 +129,7 @@ impl Standby<'_> {
                     if leader.topic_id.to_string() != behind[at].original.id {
                         return Err(passing(at));
                     } else if let Some(fetched) = answers.remove(at) {
-                        self.stage_batches(behind[at], at, *from..cut[at].end, fetched?.batches).await?;
+                        self.stage_batches(clusters, behind[at], at, *from..cut[at].end, fetched?.batches).await?;
                     }
                 }
             }
@@ -94,6 +138,7 @@ impl Standby<'_> {
 
     async fn stage_batches(
         &mut self,
+        clusters: &mut Clusters,
         pair: &Pair,
         at: &TopicPartition,
         offsets: Range<i64>,
@@ -107,8 +152,18 @@ impl Standby<'_> {
         if !is_dense(offsets.start, &batches) || batches.last().is_none_or(|last| last.header.offset_end().0 < end) {
             locked(&self.gate).gaps.insert(at.clone());
         }
+        let (key, mut staged) = ((pair.copy.id.clone(), at.partition), Staged { end, open: Vec::new() });
+        if pair.original.is_compacted() {
+            staged.open = match self.staged.get(&key) {
+                Some(before) => before.open.clone(),
+                None => clusters.target.client.producers_async(at, None).await?,
+            };
+            staged.open.retain(|it| it.current_txn_start_offset >= 0);
+            staged.end = offsets.start;
+            batches = staged.add_compacted(clusters, at, end, batches).await?;
+        }
         self.add_batches(at, &pair.copy, &Vec::from_iter(batches.into_iter().map(|batch| batch.bytes)).concat()).await?;
-        self.staged.insert((pair.copy.id.clone(), at.partition), end);
+        self.staged.insert(key, staged);
         Ok(())
     }
 }
