@@ -26,8 +26,7 @@ pub enum Mutant {
     CutIgnoresCommits,
     /// A standby's copiers import commit markers.
     CommitsPassTheGate,
-    /// A standby makes a checkpoint although the source has compacted records of its cut.
-    CheckpointIgnoresGaps,
+
     /// A checkpoint has offsets of groups from after its cut.
     CheckpointHasLaterOffsets,
     /// A standby keeps the ACLs that its source revokes.

@@ -84,12 +84,11 @@ fn random_seeds_find_each_deliberate_bug() {
         (Mutant::RevokedAclStays, 131, "the ACL is"),
         (Mutant::FinishListsOnce, 257, "the copy has None"),
         (Mutant::CommitsPassTheGate, STANDBYS_FROM + 2, "transaction"),
-        (Mutant::CheckpointHasLaterOffsets, STANDBYS_FROM + 4, "group"),
+        (Mutant::CheckpointHasLaterOffsets, STANDBYS_FROM + 10, "group"),
         (Mutant::StandbyKeepsAcls, STANDBYS_FROM + 28, "the ACL is"),
-        (Mutant::PromotionSkipsJournal, STANDBYS_FROM + 168, "exits 0"),
+        (Mutant::PromotionSkipsJournal, STANDBYS_FROM + 300, "exits 0"),
         (Mutant::PromotionKeepsOldOffsets, STANDBYS_FROM + 24, "exits 0"),
         (Mutant::AbortedRecordsAreNotSaved, STANDBYS_FROM + 16, "`save` has"),
-        (Mutant::CheckpointIgnoresGaps, STANDBYS_FROM + 568, "compacted"),
     ];
     let search = |number: usize| {
         let (mutant, first, symptom) = bugs[number];

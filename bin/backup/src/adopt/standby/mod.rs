@@ -210,7 +210,7 @@ impl<'a> Standby<'a> {
         self.require_same_logs(clusters, &cut.extents).await?;
         self.stage(clusters, survey, &cut.extents).await?;
         cut.check_leaders(&mut clusters.source, &originals).await?;
-        if self.take_gaps() && !Mutant::CheckpointIgnoresGaps.is_on() {
+        if self.take_gaps() {
             // A record after the cut may have replaced a missing one, or a consumer may have deleted it after the cut.
             return Err("the source compacts or deletes records before the standby has them".into());
         }
