@@ -2,6 +2,7 @@
 import base64
 import copy
 import hashlib
+import os
 import threading
 from pathlib import Path
 
@@ -68,7 +69,8 @@ def has_order(path: Path) -> bool:
 
 def expect_encryption(site: Site, kind: str) -> None:
     def readable() -> list[str]:
-        files = [path for path in Path(site.s3.folder, "data", site.s3.bucket, site.name).rglob("*") if path.is_file()]
+        place = Path(site.s3.folder, "data", site.s3.bucket, site.name)
+        files = [Path(folder, name) for folder, _, names in os.walk(place) for name in names]
         return [str(path) for path in files if has_order(path)]
 
     def rule(request: Request) -> tuple[int, str] | None:
