@@ -208,7 +208,8 @@ impl<'a> Copier<'a> {
         began: Duration,
     ) -> Result<bool> {
         let folder = folder(topic, at.partition);
-        let read_at = if topic.is_compacted() { locked(&self.read_at).insert(folder.clone(), began) } else { None };
+        // After a pass that fails, the next one begins a compacted partition again.
+        let read_at = locked(&self.read_at).remove(&folder);
         let (start, end) = self.with_log(&folder, |log| (log.start, log.end));
         // After the restore of an older backup, the partition may begin with records that the newest backup lacks.
         let continues = (start..end).contains(&extent.start)
@@ -232,6 +233,7 @@ impl<'a> Copier<'a> {
         if is_doubtful && (continues || !self.reads_the_same(cluster, &folder, at, extent).await) {
             self.with_log(&folder, |log| *log = SavedLog::default());
         }
+        locked(&self.read_at).extend(topic.is_compacted().then_some((folder, began)));
         Ok(is_whole)
     }
 
