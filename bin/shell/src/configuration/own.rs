@@ -75,7 +75,7 @@ pub const LOG_LEVEL: &str = "ottla.log.level";
 
 /// Whether dead replicas lose their votes.
 pub const SHRINK: &str = "ottla.isr.shrink.enable";
-/// What the balancer does: `auto`, `off`, `suggest` or `on`.
+/// The mode of the balancer: `auto`, `off`, `suggest` or `on`.
 pub const BALANCER: &str = "ottla.balancer";
 /// The throttle of the balancer's moves.
 pub const BALANCER_RATE: &str = "ottla.balancer.bytes.per.second";

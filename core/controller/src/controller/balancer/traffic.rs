@@ -33,7 +33,7 @@ const CHOICES_MAX: usize = 10_000;
 
 type Burdens = [i128; BURDENS.len()];
 
-/// What the balancer knows of a partition beside its size.
+/// The traffic of a partition, and the changes that the balancer may make to it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
 pub struct Usage {
@@ -57,7 +57,7 @@ struct Step {
     moves_leader: bool,
 }
 
-/// What the planner keeps from one plan to the next. At rest, it waits for a real change: noise would make a doubtful step look good.
+/// The planner remembers the load at which it came to rest, so that noise alone starts no move.
 #[derive(Debug, Default)]
 pub struct History {
     plans: usize,
