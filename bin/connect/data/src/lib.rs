@@ -1,0 +1,3 @@
+//! Connect's schemas, values, converters and transforms, without I/O.
+
+#![forbid(unsafe_code)]
