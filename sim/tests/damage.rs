@@ -275,3 +275,9 @@ fn three_brokers_repair_one_sector_in_a_hundred_without_an_operator() {
         assert_eq!((counters.halts, counters.restored), (0, 0));
     }
 }
+
+#[test]
+fn replicas_ask_again_when_a_repair_reveals_an_entry() {
+    let entry = corpus::Entry::read(corpus::path_of(Mutant::Canary).with_file_name("a-repair-reveals-an-entry.plan")).unwrap();
+    assert_eq!(ottla_sim::World::Madsim.run_plan(&entry.plan, &Default::default()).unwrap().failure, None);
+}

@@ -76,7 +76,7 @@ pub(crate) enum RepairMessage {
     Renew,
     /// To the leader: a file of its snapshot arrived damaged.
     Refuse(FilePlace),
-    /// The sender has written fillers, which the other replicas can copy.
+    /// The sender has written fillers, which the other replicas can copy, or has closed a gap that hid entries.
     Filled,
     Question(Question),
     Sums(Sums),

@@ -25,9 +25,11 @@ pub(super) fn is_for_passed(attempt: &Attempt) -> bool {
 impl Replicas {
     /// Another replica has asked in vain for the entry `wanted`, whose row has this survey.
     pub(super) fn note_hidden_entry(&mut self, log_id: LogId, wanted: Index, parts: &[Part]) {
-        if let Some(held) = self.held_mut(log_id)
-            && parts.iter().any(|part| part.is_gap() && part.first.index < wanted)
-        {
+        if !parts.iter().any(|part| part.is_gap() && part.first.index < wanted) {
+            return;
+        }
+        self.healing.repairs.entry(log_id).and_modify(|repair| repair.hides_entry = true);
+        if let Some(held) = self.held_mut(log_id) {
             held.hidden = Some(wanted);
             self.healing.wake(log_id);
         }

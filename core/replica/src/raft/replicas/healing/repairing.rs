@@ -124,6 +124,8 @@ pub(super) struct Repair {
     bytes: u64,
     /// Whether the open write has fillers.
     is_filling: bool,
+    /// Whether a gap may hide a whole entry from another replica, which then takes that entry for lost.
+    pub hides_entry: bool,
     has_handed_over: bool,
     renew_at: Instant,
     /// When a leader that wants a snapshot tries again to become a follower.
@@ -220,7 +222,10 @@ impl Replicas {
     /// The disk has completed a step. `data` is `None` if the log was truncated or replaced meanwhile.
     pub(super) fn repair_step_done(&mut self, now: Now, log_id: LogId, data: Option<Bytes>) {
         self.healing.wake(log_id);
-        if core::mem::take(&mut self.repair_of(log_id).is_filling) {
+        let repair = self.repair_of(log_id);
+        let reveals =
+            matches!(repair.step, Step::Writing(..) | Step::WritingPassed(_)) && core::mem::take(&mut repair.hides_entry);
+        if core::mem::take(&mut repair.is_filling) || reveals {
             for other in self.donors(log_id) {
                 self.outbox.other(other, MessageKind::Repair.number(), RepairMessage::Filled.encode(log_id));
             }
