@@ -19,7 +19,7 @@ use ottla_core::log::{Members, majority};
 use ottla_core::sorted::{SortedMap, SortedSet};
 
 /// The controller's last decision about one log.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 struct Decided {
     members: Members,
     /// The epoch in which the voters changed last, and how many entries were committed then.
@@ -36,12 +36,27 @@ pub(super) struct MembersSeen {
     /// The finalized level at that entry.
     level: u16,
     logs: SortedMap<LogId, Decided>,
+    /// For each decision: the entry at which it was seen, and the one that it replaced.
+    replaced: Vec<(Index, LogId, Option<Decided>)>,
     /// The last epoch of each replica that a broker has removed.
     pub(super) left: SortedMap<(usize, LogId), u64>,
     /// Replicas that have acknowledged an entry of their leader's own term.
     caught_up: SortedSet<(usize, LogId)>,
     /// Requests for votes that the voter has to refuse: voter, candidate, log and term.
     outdated: SortedSet<(usize, usize, LogId, Term)>,
+}
+
+impl MembersSeen {
+    /// The entries of the controller's log after this one are lost.
+    pub(super) fn forget_after(&mut self, last: Index) {
+        while let Some((_, log_id, earlier)) = self.replaced.pop_if(|(seen_at, ..)| *seen_at > last) {
+            match earlier {
+                Some(earlier) => self.logs.insert(log_id, earlier),
+                None => self.logs.remove(&log_id),
+            };
+        }
+        self.applied = self.applied.min(last);
+    }
 }
 
 fn i23(rule: &str, fact: String) -> Result<(), Breach> {
@@ -64,6 +79,7 @@ impl Watch {
                 && let Some(next) = cluster.assignment(log_id)
             {
                 let setting = cluster.place_of(log_id).and_then(|(topic, ..)| topic.configs.get("min.insync.replicas"));
+                self.members.replaced.push((view.commit, log_id, self.members.logs.get(&log_id).cloned()));
                 self.changed(log_id, &next, setting.and_then(|text| text.parse().ok()).unwrap_or(1))?;
             }
         }

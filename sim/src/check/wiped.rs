@@ -58,6 +58,7 @@ impl Watch {
             };
             let kept = (2..).zip(&truth.committed).take_while(is_left).count();
             let last = Index(kept as u64 + 1);
+            self.members.forget_after(last);
             truth.committed.truncate(kept);
             truth.chains.retain(|index, _| *index <= last);
             truth.producers.retain(|index, _| *index <= last);
