@@ -120,7 +120,7 @@ fn judge(view: &View<'_>, log_id: LogId, run: Result<Vec<CheckedBatch>, BatchFau
 /// The answer to an ordinary producer during an import.
 #[cold]
 pub(super) fn refuse_producer() -> Outcome {
-    let message = "The topic takes no records until `ottla adopt finish` or `ottla backup restore` has finished its import.";
+    let message = "The topic takes no records until `ottla adopt finish`, `ottla adopt promote` or `ottla backup restore` has finished its import.";
     Outcome { message: Some(message.to_owned()), ..Outcome::failed(ErrorCode::PolicyViolation) }
 }
 
