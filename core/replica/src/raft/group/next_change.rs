@@ -151,7 +151,7 @@ impl Look<'_> {
 
     fn settle(&self) -> Option<VoterChange> {
         let (group, mutant) = (self.group, self.config.mutant);
-        group.members.pending.filter(|_| group.is_serving())?;
+        group.members.pending.filter(|_| group.is_serving() || group.lacks_only_a_rack())?;
         let has_members = |voter: BrokerId| match group.membership.contacts.iter().find(|contact| contact.broker == voter) {
             Some(contact) => contact.confirmed == (group.term(), group.members.epoch),
             None => group.membership.recording.is_none(),

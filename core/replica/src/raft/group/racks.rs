@@ -43,7 +43,8 @@ impl RaftGroup {
         self.rack.is_some_and(|own| own != contact.rack)
     }
 
-    /// Whether this leader would serve if one rack were enough. It may then give a learner a vote, or a dead rack would stay so.
+    /// Whether this leader would serve if one rack were enough. It may then give learners votes and settle them, or a dead rack
+    /// would stay so.
     pub(super) fn lacks_only_a_rack(&self) -> bool {
         self.rack.is_some()
             && self.is_leader()
