@@ -101,10 +101,14 @@ impl Cluster {
     }
 
     fn set_on_all_brokers(&mut self, name: &str, value: &str) {
+        assert_eq!(self.try_on_all_brokers(name, value), 0);
+    }
+
+    fn try_on_all_brokers(&mut self, name: &str, value: &str) -> i16 {
         let configs = vec![configs::request::Configs { name: name.into(), config_operation: 0, value: Some(value.into()) }];
         let resources = vec![configs::request::Resources { resource_type: 4, resource_name: "".into(), configs }];
         let answer = self.0.request(0, 0, 1, &configs::Request { resources, validate_only: false }).expect("an answer");
-        assert_eq!(answer.responses[0].error_code, 0);
+        answer.responses[0].error_code
     }
 
     fn elect_uncleanly(&mut self) -> i16 {

@@ -36,3 +36,17 @@ fn the_check_notices_a_safe_topic_that_stops() {
     };
     assert_eq!([failure(""), failure("at 5s isolate broker=2 for=4s")], [None, Some("what-if".into())]);
 }
+
+#[test]
+fn a_site_is_rebuilt_although_the_survivor_heard_only_its_leader_during_a_move() {
+    let writes: String = (5..45).map(|at| format!("at {}ms client=0 produce topic=t acks=all\n", 200 * at)).collect();
+    for (controller, leader) in [(0, 2), (2, 0)] {
+        let text = format!(
+            "ottla-plan 1\nseed 1\nset first_broker_id 0\nset racks 2\nconfig min.insync.replicas 2\n\
+             topic t partitions=1 replicas=2 min.insync.racks=2\nclient 0 plain timeout=300ms\nclient 1 admin\n{writes}\
+             at 1500ms client=1 move topic=t partition=0 to={leader},1\nat 4s cut-one-way from={controller} to=1 for=2s\n\
+             at 4010ms client=1 move topic=t partition=0 to={controller},1\nat 5500ms lose-rack broker=0 for=3s\nheal 9s"
+        );
+        assert_eq!(World::Heap.run_plan(&Plan::parse(&text).unwrap(), &Options::default()).unwrap().failure, None);
+    }
+}

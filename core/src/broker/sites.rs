@@ -32,6 +32,12 @@ impl Broker {
         Vec::from_iter(led.map(|raft| raft.id())).into_iter().for_each(|log_id| self.demand_racks(log_id));
     }
 
+    /// If one site can commit metadata alone, a change of members may be lost with it. A replica that knew of the change would then
+    /// never agree with the controller again. So it takes members only from this broker's copy of the metadata.
+    pub(super) fn guard_members(&mut self) {
+        self.local.replicas.await_metadata(self.local.controller.state().can_one_rack_decide());
+    }
+
     /// Each lost replica of this broker takes the longest log that is left, even if that may lack committed records.
     pub fn rebuild_lost_site(&mut self) {
         self.notices.warn(

@@ -29,6 +29,7 @@ impl Broker {
         self.tell_folder_rules(out);
         self.spread_offline(now);
         self.rest_partitions();
+        self.guard_members();
         self.force_recalls(now);
         self.relieve_full_disks(now);
         self.reload_repaired(now, out);

@@ -118,3 +118,35 @@ fn a_full_disk_in_the_other_rack_leaves_no_record_uncommitted() {
     let refusal = (0..50).find_map(|_| cluster.produce(10_000)?.err());
     assert_eq!(refusal, Some(ErrorCode::KafkaStorageError.code()));
 }
+
+#[test]
+fn a_learner_in_the_leaders_rack_does_not_hold_up_the_other_rack() {
+    let racks = ["a", "a", "a", "b", "b"].map(str::to_owned).into();
+    let mut cluster = Cluster::of(Shape { racks, ..shape(Balancer::Off) }, 1, &[1, 2, 3], TWO_RACKS);
+    cluster.0.kill(3);
+    cluster.0.bounce(1);
+    cluster.0.advance(5_000);
+    [1, 2].into_iter().for_each(|voter| cluster.0.cut(voter, 4));
+    assert_eq!((cluster.reassign(Some(&[1, 2, 0, 4])), cluster.write_after(2_000)), (0, None));
+    cluster.0.heal();
+    assert_eq!((cluster.write_after(5_000), cluster.moving()), (Some(1), None));
+}
+
+#[test]
+fn a_leader_that_has_not_heard_of_the_demand_keeps_the_other_racks_vote() {
+    let mut cluster = cluster(Balancer::Off, 1, &[1, 3], &[]);
+    let log_id = cluster.0.log_id(TOPIC, 0).unwrap();
+    cluster.0.cut(0, 1);
+    cluster.set_on_all_brokers("min.insync.racks", "2");
+    cluster.0.kill(3);
+    assert_eq!(cluster.write_after(3_000), None);
+    assert_eq!(cluster.0.broker(0).unwrap().cluster().assignment(log_id).unwrap().members.voters().count(), 2);
+}
+
+#[test]
+fn the_demand_is_refused_while_a_leader_could_not_hear_of_it() {
+    let mut cluster = cluster(Balancer::Off, 1, &[1, 2, 3], &[]);
+    cluster.0.cut(1, 0);
+    cluster.0.advance(20_000);
+    assert_eq!(cluster.try_on_all_brokers("min.insync.racks", "2"), ErrorCode::InvalidConfig.code());
+}

@@ -66,6 +66,7 @@ fn decide(state: &ClusterState, from: BrokerId, request: &VoterRequest, mutant: 
                 members.term = members.term.max(term);
             }
         }
+        VoterChange::Demote(broker) if super::racks::needs_vote(state, request.log_id, broker) => return None,
         VoterChange::Promote(broker) | VoterChange::Demote(broker) => {
             if members.pending.replace(broker).is_some_and(|other| other != broker) && !mutant.is(Mutant::TwoVotersAtOnce) {
                 return None;

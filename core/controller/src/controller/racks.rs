@@ -5,7 +5,7 @@ use super::plan_cluster::not_finalized;
 use super::request::Refusal;
 use super::state::{ClusterState, TopicState};
 use crate::config::{LEADER_RACK, MIN_INSYNC_RACKS, TOPIC_BALANCER, Values, racks_min};
-use crate::ids::BrokerId;
+use crate::ids::{BrokerId, LogId};
 use crate::protocol::ErrorCode;
 use ottla_base::levels::SITES_LEVEL;
 
@@ -14,6 +14,19 @@ impl ClusterState {
     #[must_use]
     pub fn rack_of(&self, broker: BrokerId) -> Option<&str> {
         self.broker(broker)?.registration.rack.as_deref()
+    }
+
+    /// Whether one of several racks may have a majority of the controllers.
+    #[doc(hidden)]
+    pub fn can_one_rack_decide(&self) -> bool {
+        let mut racks = self.brokers().filter_map(|broker| broker.registration.rack.as_deref());
+        let has_several = racks.next().is_some_and(|first| racks.any(|rack| rack != first));
+        has_several
+            && self.assignment(LogId::CONTROLLER).is_some_and(|controllers| {
+                let racks = || controllers.members.voters().map(|voter| self.rack_of(voter));
+                let (_, fullest) = super::outage::spread(racks().flatten());
+                2 * (fullest + racks().filter(Option::is_none).count()) > racks().count()
+            })
     }
 
     /// In how many racks these brokers are. One without a rack may be in any of them, and adds none.
@@ -46,7 +59,21 @@ pub(super) fn check_demand(state: &ClusterState, topic: &TopicState, min: usize)
     let partitions = topic.partitions.iter().take(if min > state.racks_min(&topic.configs) { usize::MAX } else { 0 });
     partitions.filter_map(|it| state.assignment(it.log_id)).try_for_each(|it| {
         check_spread(state, &topic.name, &it.target, min)?;
-        check_spread(state, &topic.name, &Vec::from_iter(it.members.settled_voters()), min)
+        check_spread(state, &topic.name, &Vec::from_iter(it.members.settled_voters()), min)?;
+        let Some(BrokerId(away)) = it.members.voters().find(|voter| !state.is_live(*voter)) else { return Ok(()) };
+        let message = format!(
+            "Broker {away} is away, and might go on to lead {} without {MIN_INSYNC_RACKS}={min}. Start or drain it first.",
+            topic.name
+        );
+        Err(Refusal::new(ErrorCode::InvalidConfig, message))
+    })
+}
+
+/// Whether a partition needs the vote of this broker for its racks. Its leader may not have heard of the setting yet.
+pub(super) fn needs_vote(state: &ClusterState, log_id: LogId, broker: BrokerId) -> bool {
+    state.place_of(log_id).zip(state.assignment(log_id)).is_some_and(|((topic, ..), known)| {
+        let others = state.racks_among(known.members.voters().filter(|voter| *voter != broker));
+        others < state.racks_min(&topic.configs).min(state.racks_among(known.members.settled_voters()))
     })
 }
 

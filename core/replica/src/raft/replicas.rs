@@ -147,6 +147,8 @@ pub struct Replicas {
     healing: healing::Healing,
     /// The first term of replicas without other voters whose log was lost. `None` until the controller has sent it.
     lost_term: Option<Term>,
+    /// Whether the replicas of partitions ignore the members that other replicas send.
+    awaits_metadata: bool,
 }
 
 impl Replicas {
@@ -160,6 +162,7 @@ impl Replicas {
             tails: TailBudget::new(config.raft.tail_bytes_max),
             healing: healing::Healing::default(),
             lost_term: None,
+            awaits_metadata: false,
             pace: Pace::new(now.monotonic, &config.raft),
             node_settings: NodeSettings::new(&config),
             config,

@@ -48,7 +48,11 @@ pub(super) fn lost_rack(drill: &mut Drill) {
     if has_two_sites {
         // The remaining logs get different ends, and the metadata changes until the last moment.
         let (lagging, ms) = ((broker + 1) % 2, drill.dice.between(1, 800));
-        drill.fault(lost_at - ms, format_args!("isolate broker={lagging} for={}ms", ms + 500));
+        let cut = match drill.dice.below(brokers + 2) {
+            from if from < brokers && from != lagging => format!("cut-one-way from={from} to={lagging}"),
+            _ => format!("isolate broker={lagging}"),
+        };
+        drill.fault(lost_at - ms, format_args!("{cut} for={}ms", ms + 500));
         drill.line(format_args!("topic late partitions=1 replicas=2 min.insync.racks=2\nclient 3 admin"));
         let at = lost_at - drill.dice.between(1, 900);
         drill.operation(at, 3, format_args!("move topic=late partition=0 to=2,1"));

@@ -26,6 +26,12 @@ impl Replicas {
         }
     }
 
+    /// Whether partitions take new members only through [`Replicas::set_members`].
+    #[doc(hidden)]
+    pub fn await_metadata(&mut self, awaits: bool) {
+        self.awaits_metadata = awaits;
+    }
+
     /// Another replica has sent its members.
     pub(super) fn members_message(&mut self, now: Now, from: BrokerId, mut body: Bytes) {
         let Some((log_id, members)) = body.try_get_u64_le().ok().map(LogId).zip(Members::decode(&mut body)) else {
@@ -37,6 +43,7 @@ impl Replicas {
                 group.tell_members(from);
                 self.touch(log_id);
             }
+            Some(_) if self.awaits_metadata && log_id != LogId::CONTROLLER => {}
             Some(_) => self.set_members(now, log_id, &members),
             None => self.dropped.unknown_log += 1,
         }
