@@ -26,7 +26,6 @@ pub enum Mutant {
     CutIgnoresCommits,
     /// A standby's copiers import commit markers.
     CommitsPassTheGate,
-
     /// A checkpoint has offsets of groups from after its cut.
     CheckpointHasLaterOffsets,
     /// A standby keeps the ACLs that its source revokes.
@@ -37,6 +36,24 @@ pub enum Mutant {
     PromotionKeepsOldOffsets,
     /// `save` leaves out the transactions that the promotion has aborted.
     AbortedRecordsAreNotSaved,
+    /// `create` dates a pass over a partition from after its offsets.
+    PassIsDatedLate,
+    /// A failed pass of `create` counts as a reading of a compacted partition.
+    FailedPassKeepsItsDate,
+    /// A standby stages no aborts for the markers that the source has removed.
+    StagingAddsNoAborts,
+    /// A standby makes a checkpoint although the source has compacted records of its cut.
+    CheckpointIgnoresGaps,
+    /// If a log starts inside a batch, the records before that start count for missing later ones.
+    DeletedRecordsFillGaps,
+    /// A copier goes on with a partition that waits for staged schemas.
+    SchemasHoldNoCopier,
+    /// A copier goes on with a held partition after a failure.
+    FailureFreesCopier,
+    /// Partitions stay held when a standby goes back to its first copy.
+    FirstCopyStaysHeld,
+    /// `promote` keeps the records that the source had deleted before the checkpoint.
+    PromotionKeepsOldStarts,
 }
 
 impl Mutant {

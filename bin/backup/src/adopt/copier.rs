@@ -11,6 +11,7 @@ use crate::error::{Error, Result};
 use crate::fetch::{Batch, Fetched};
 use crate::host::{self, say};
 use crate::limits::FETCH_BYTES_MAX;
+use crate::mutant::Mutant;
 use crate::parallel::{both, locked};
 use crate::progress::warn;
 use ottla_client::{LATEST, TopicPartition};
@@ -134,6 +135,25 @@ impl Copier {
         total
     }
 
+    /// Whether only a checkpoint may continue this copy. That outlasts its cursor.
+    fn is_held(&self, at: &TopicPartition) -> bool {
+        let forgets = Mutant::FailureFreesCopier.is_on() || Mutant::SchemasHoldNoCopier.is_on();
+        !forgets && self.gate.as_deref().is_some_and(|gate| locked(gate).held.contains(at))
+    }
+
+    /// If the schemas wait for a checkpoint, that has to bring the batches of these partitions too.
+    fn hold_with_schemas(&mut self, partitions: Vec<TopicPartition>) {
+        let gate = self.gate.as_deref().map(locked);
+        let Some(mut gate) = gate.filter(|gate| gate.held.iter().any(|at| at.topic == SCHEMAS_TOPIC)) else { return };
+        for at in partitions {
+            // Without a cursor, an import has failed, and may still arrive.
+            if let Some(cursor) = self.cursors.get_mut(&at) {
+                cursor.is_held = !Mutant::SchemasHoldNoCopier.is_on();
+                gate.held.insert(at);
+            }
+        }
+    }
+
     /// Goes on after the batches that a checkpoint has imported.
     fn pass_gate(&mut self) {
         let Some(mut gate) = self.gate.as_deref().map(locked) else { return };
@@ -164,7 +184,7 @@ impl Copier {
         }
         self.clusters.forget_leaders();
         let lost = self.share.keys().filter(|at| !self.cursors.contains_key(at) && !self.stopped.contains(at));
-        for at in lost.cloned().collect::<Vec<_>>() {
+        for at in lost.filter(|at| !self.is_held(at)).cloned().collect::<Vec<_>>() {
             if let Err(error) = self.find_place(&at).await {
                 self.fail(&at, &error);
             }
@@ -215,13 +235,8 @@ impl Copier {
         let mut answers = answers.unwrap_or_else(|error| asked.into_iter().map(|(at, ..)| (at, Err(error.clone()))).collect());
         let has_batches = answers.values().flatten().any(|fetched| !fetched.batches.is_empty());
         if self.awaits_schemas && has_batches && !self.has_schemas().await {
-            if let Some(mut gate) =
-                self.gate.as_deref().map(locked).filter(|gate| gate.held.iter().any(|at| at.topic == SCHEMAS_TOPIC))
-            {
-                // The schemas wait for a checkpoint, so that has to bring these batches too.
-                gate.held.extend(answers.keys().cloned());
-            }
-            answers.retain(|at, _| at.topic == SCHEMAS_TOPIC);
+            let waiting = answers.extract_if(.., |at, answer| at.topic != SCHEMAS_TOPIC && answer.is_ok());
+            self.hold_with_schemas(waiting.map(|(at, _)| at).collect());
         }
         let mut bytes = 0;
         for (at, answer) in answers {

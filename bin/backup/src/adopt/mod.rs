@@ -101,10 +101,7 @@ impl Adopt {
             None if self.options.from.is_empty() => Err("name the Kafka cluster with --from HOST:PORT".into()),
             None if self.dry_run => dry_run::run(&self.options, &self.print).await,
             None => follow::run(&self.options, self.replication, self.standby).await,
-            Some(Command::Status { options, print }) => {
-                standby::tell_lag(&options).await?;
-                status::show(&options.with_source().await?, &print).await
-            }
+            Some(Command::Status { options, print }) => status::show(options, &print).await,
             Some(Command::Verify(options)) => status::verify(&options.with_source().await?).await,
             Some(Command::Finish(command)) => command.run().await,
             Some(Command::Promote(command)) => command.run().await,

@@ -1,7 +1,7 @@
 //! `ottla adopt status` and `ottla adopt verify`. Both ask the two clusters, so they work while no `ottla adopt` runs.
 
 use super::compare::Position;
-use super::survey::{Options, REMEDY};
+use super::survey::{Clusters, Options, REMEDY, Survey};
 use crate::error::{Result, some_of};
 use crate::host::{self, say};
 use crate::progress::{Progress, warn};
@@ -20,7 +20,29 @@ pub(super) fn lag(original: &Range<i64>, copy_end: i64) -> i64 {
     original.end - copy_end.clamp(original.start, original.end)
 }
 
-pub(super) async fn show(options: &Options, print: &Print) -> Result<()> {
+pub(super) async fn show(options: Options, print: &Print) -> Result<()> {
+    let (checkpoint, mut report) = (super::standby::tell_lag(&options).await?, Report::default());
+    let listed = list_partitions(options, &mut report).await;
+    // The checkpoint matters most when the source is lost.
+    if listed.is_ok() || checkpoint.is_some() {
+        checkpoint.into_iter().for_each(|section| report.add(section));
+        host::report(print, &report)?;
+    }
+    let (mut clusters, survey, stopped) = listed?;
+    clusters.warn_of_acls(&survey).await;
+    if let Err(error) = super::offsets::warn_of_groups(&mut clusters, &survey).await {
+        warn(format!("the groups can't be compared: {error}"));
+    }
+    if stopped.is_empty() {
+        clusters.require_none_left(&survey).await
+    } else {
+        Err(format!("{}; {REMEDY}", some_of(stopped)).into())
+    }
+}
+
+/// Also returns a sentence for each topic or partition that has stopped.
+async fn list_partitions(options: Options, report: &mut Report) -> Result<(Clusters, Survey, Vec<String>)> {
+    let options = options.with_source().await?;
     let mut clusters = options.clusters();
     let survey = clusters.survey(&options.selection).await?;
     let partitions = survey.partitions();
@@ -63,18 +85,8 @@ pub(super) async fn show(options: &Options, print: &Print) -> Result<()> {
     for (name, state) in survey.stopped.keys().map(|name| (name, "stopped")).chain(grown).chain(others) {
         section.row(vec![name.as_str().into(), Cell::None, Cell::None, Cell::None, Cell::None, state.into()]);
     }
-    let mut report = Report::default();
     report.add(section);
-    host::report(print, &report)?;
-    clusters.warn_of_acls(&survey).await;
-    if let Err(error) = super::offsets::warn_of_groups(&mut clusters, &survey).await {
-        warn(format!("the groups can't be compared: {error}"));
-    }
-    if stopped.is_empty() {
-        clusters.require_none_left(&survey).await
-    } else {
-        Err(format!("{}; {REMEDY}", some_of(stopped)).into())
-    }
+    Ok((clusters, survey, stopped))
 }
 
 pub(super) async fn verify(options: &Options) -> Result<()> {

@@ -15,6 +15,7 @@ use crate::fetch::{Batch, Batches, Slices};
 use crate::foreign::{ALL_DOUBTED, doubted_in};
 use crate::host;
 use crate::limits::GAPS_MAX;
+use crate::mutant::Mutant;
 use crate::parallel::{locked, pipeline};
 use crate::progress::{Progress, warn};
 use crate::topics::Topic;
@@ -208,8 +209,12 @@ impl<'a> Copier<'a> {
         began: Duration,
     ) -> Result<bool> {
         let folder = folder(topic, at.partition);
+        let began = if Mutant::PassIsDatedLate.is_on() { host::now() } else { began };
         // After a pass that fails, the next one begins a compacted partition again.
         let read_at = locked(&self.read_at).remove(&folder);
+        if Mutant::FailedPassKeepsItsDate.is_on() {
+            locked(&self.read_at).insert(folder.clone(), began);
+        }
         let (start, end) = self.with_log(&folder, |log| (log.start, log.end));
         // After the restore of an older backup, the partition may begin with records that the newest backup lacks.
         let continues = (start..end).contains(&extent.start)

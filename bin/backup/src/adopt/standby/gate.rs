@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 pub(in crate::adopt) struct Gate {
     /// Only before the first checkpoint.
     pub is_open: bool,
-    /// The partitions whose copiers wait for the next checkpoint.
+    /// The partitions whose copiers wait for the next checkpoint. Nothing else imports into them, and staging relies on that.
     pub held: BTreeSet<TopicPartition>,
     /// The partitions in which the source has lacked offsets.
     pub gaps: BTreeSet<TopicPartition>,
@@ -27,6 +27,9 @@ pub(super) fn is_commit(batch: &Batch) -> bool {
 
 /// Whether the batches have a record for each offset from this one on.
 pub(in crate::adopt) fn is_dense(from: i64, batches: &[Batch]) -> bool {
+    // A log may start inside a batch, whose records all count.
+    let first = batches.first().filter(|_| !Mutant::DeletedRecordsFillGaps.is_on());
+    let from = first.map_or(from, |first| from.min(first.header.base_offset.0));
     let span = batches.last().map_or(0, |last| last.header.offset_end().0 - from);
     batches.iter().map(|batch| i64::from(batch.header.record_count)).sum::<i64>() >= span
 }

@@ -24,7 +24,7 @@ use super::acls::AclChoice;
 use super::survey::{Clusters, DELETED, Options, Survey, or_nothing, origin};
 use crate::access::{Users, acl_of, acl_row};
 use crate::backup::cut::Cut;
-use crate::cluster::{Leader, Offsets};
+use crate::cluster::{Extents, Leader, Offsets};
 use crate::error::{Error, Result, some_of};
 use crate::groups::keep_topics;
 use crate::host::{self, say};
@@ -34,6 +34,7 @@ use crate::progress::warn;
 use crate::topics::{Selection, Topic};
 use ottla_client::{LATEST, Resource, TopicPartition};
 use ottla_core::security::Acl;
+use ottla_tools::cli::output::Section;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -174,8 +175,12 @@ impl<'a> Standby<'a> {
     async fn commit(&mut self, state: State) -> Result<()> {
         (self.state, self.staged) = Default::default();
         let staged = self.journal.add_state(&state).await?;
-        if let Some(checkpoint) = &state.checkpoint {
-            let reached = self.journal.import(checkpoint, staged.clone(), &self.options.reach).await?;
+        let reached = match &state.checkpoint {
+            Some(checkpoint) => self.journal.import(checkpoint, staged.clone(), &self.options.reach).await?,
+            // The first copy goes on, and it can't wait for a checkpoint.
+            None => Extents::new(),
+        };
+        if state.checkpoint.is_some() || !Mutant::FirstCopyStaysHeld.is_on() {
             locked(&self.gate).pass(reached);
         }
         self.journal.delete_before(staged.end).await?;
@@ -210,7 +215,7 @@ impl<'a> Standby<'a> {
         self.require_same_logs(clusters, &cut.extents).await?;
         self.stage(clusters, survey, &cut.extents).await?;
         cut.check_leaders(&mut clusters.source, &originals).await?;
-        if self.take_gaps() {
+        if self.take_gaps() && !Mutant::CheckpointIgnoresGaps.is_on() {
             // A record after the cut may have replaced a missing one, or a consumer may have deleted it after the cut.
             return Err("the source compacts or deletes records before the standby has them".into());
         }
@@ -342,18 +347,22 @@ impl<'a> Standby<'a> {
     }
 }
 
-/// Says how old the checkpoint is, if the cluster is a standby.
-pub(super) async fn tell_lag(options: &Options) -> Result<()> {
-    match Journal::standing(&options.reach).await? {
-        Some(Some(time_ms)) => say!(
-            "The standby's checkpoint is {} ms old. If the source is lost, run `ottla adopt promote`.",
-            host::unix_ms().saturating_sub(time_ms).max(0)
-        ),
-        Some(None) => say!("The standby has not finished its first copy."),
-        None if Journal::is_promoted(&options.reach).await? => say!("This cluster was a standby, and is promoted."),
-        None => {}
+/// Says how old the checkpoint is, if the cluster is a standby. Returns the same for a report.
+pub(super) async fn tell_lag(options: &Options) -> Result<Option<Section>> {
+    let Some(time_ms) = Journal::standing(&options.reach).await? else {
+        if Journal::is_promoted(&options.reach).await? {
+            say!("This cluster was a standby, and is promoted.");
+        }
+        return Ok(None);
+    };
+    let age_ms = time_ms.map(|time_ms| host::unix_ms().saturating_sub(time_ms).max(0));
+    match age_ms {
+        Some(ms) => say!("The standby's checkpoint is {ms} ms old. If the source is lost, run `ottla adopt promote`."),
+        None => say!("The standby has not finished its first copy."),
     }
-    Ok(())
+    let mut section = Section::new("checkpoint", &["age ms", "timestamp"]);
+    section.row(vec![age_ms.into(), time_ms.into()]);
+    Ok(Some(section))
 }
 
 fn require_no_import<'a>(mut originals: impl Iterator<Item = &'a Topic>) -> Result<()> {

@@ -13,7 +13,7 @@ use crate::mutant::Mutant;
 use crate::parallel::Threads;
 use crate::progress::warn;
 use crate::topics::{Pair, Selection, Topic};
-use ottla_client::{Client, Failure, Security};
+use ottla_client::{Client, EARLIEST, Failure, Security};
 use ottla_core::coordinator::group::adopted::FINISH_CLIENT_ID;
 use ottla_tools::cli::output::{Report, Section};
 use ottla_tools::cli::{Print, Reach};
@@ -83,6 +83,9 @@ impl Promote {
             Some(first) => first,
             None => journal.add(Entry::Forks, &encode(&forks)?).await.map(|()| forks)?,
         };
+        if !Mutant::PromotionKeepsOldStarts.is_on() {
+            self.follow_starts(checkpoint, &copies).await?;
+        }
         end_at(&self.reach, self.threads, &copies, &ends).await?;
         self.open(target, finisher, checkpoint, &survey).await?;
         journal.forget_time().await?;
@@ -121,6 +124,18 @@ impl Promote {
             if !matches!(answer, Err(Failure::Unreachable { why, .. }) if !closed.contains(&why.kind())) {
                 let ways = "stop its clients and run `ottla adopt finish`, which loses nothing, or add --force";
                 return Err(format!("the source still answers at {address}; {ways}").into());
+            }
+        }
+        Ok(())
+    }
+
+    /// Deletes what the source had deleted at the checkpoint. The copies may lack the tombstones and markers of those records.
+    async fn follow_starts(&self, checkpoint: &Checkpoint, copies: &[&Topic]) -> Result<()> {
+        let (target, cut) = (&mut Cluster::with_copies(&self.reach, copies.iter().copied()), checkpoint.extents());
+        let shortened = Vec::from_iter(cut.keys().filter(|at| cut[*at].start > 0).cloned());
+        for (at, start) in target.retry(async |it| it.offsets(&shortened, EARLIEST).await).await? {
+            if start < cut[&at].start {
+                target.delete_before(&at, cut[&at].start).await?;
             }
         }
         Ok(())

@@ -8,6 +8,7 @@ use crate::cluster::{Cluster, Extents, passing};
 use crate::error::Result;
 use crate::fetch::{Batch, take_batches};
 use crate::host;
+use crate::mutant::Mutant;
 use crate::parallel::locked;
 use crate::topics::{Pair, Topic};
 use ottla_client::{LATEST, TopicPartition};
@@ -153,7 +154,7 @@ impl Standby<'_> {
             locked(&self.gate).gaps.insert(at.clone());
         }
         let (key, mut staged) = ((pair.copy.id.clone(), at.partition), Staged { end, open: Vec::new() });
-        if pair.original.is_compacted() {
+        if pair.original.is_compacted() && !Mutant::StagingAddsNoAborts.is_on() {
             staged.open = match self.staged.get(&key) {
                 Some(before) => before.open.clone(),
                 None => clusters.target.client.producers_async(at, None).await?,
