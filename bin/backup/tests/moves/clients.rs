@@ -121,6 +121,12 @@ impl Writer {
         self.machines.run(|exchange| self.producer.poll_start(exchange)).await.unwrap();
     }
 
+    /// Ends its transaction.
+    pub async fn end(&mut self, is_commit: bool) -> Result<(), Failure> {
+        let Writer { machines, producer } = self;
+        machines.run(|exchange| if is_commit { producer.poll_commit(exchange) } else { producer.poll_abort(exchange) }).await
+    }
+
     /// Gives the records their offsets.
     pub async fn flush(&mut self, simulation: &Simulation, records: &mut [Record]) -> Result<(), Failure> {
         let at = |record: &Record| TopicPartition::new(&record.topic.into(), record.partition);
@@ -168,11 +174,11 @@ impl Writer {
         it.sleep(it.below(it.traffic.pause_us.get() * it.pick(&[0, 1, 1, 8]) + 1)).await;
         if it.chance(1, 4) {
             it.count("aborted transactions");
-            return self.machines.run(|exchange| self.producer.poll_abort(exchange)).await;
+            return self.end(false).await;
         }
         let number = it.ledger.borrow().writes.len();
         it.ledger.borrow_mut().writes.push(Write { records, offset, time_us: it.now_us()..u64::MAX });
-        self.machines.run(|exchange| self.producer.poll_commit(exchange)).await?;
+        self.end(true).await?;
         it.ledger.borrow_mut().writes[number].time_us.end = it.now_us();
         it.count("committed transactions");
         Ok(())

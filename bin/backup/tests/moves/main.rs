@@ -7,6 +7,7 @@
 //! | `agenda`, `sites`, `bucket`, `simulation` | the time, the clusters, the place, and the loop that runs them |
 //! | `process`, `round` | one command line; several of them, with faults |
 //! | `backups`, `adoptions`, `recoveries`, `standbys` | the user, who draws the commands |
+//! | `stories`, `traps` | directed stories; the requests at which they act |
 //! | `clients`, `owner`, `query`, `rights`, `machines` | the work in the source meanwhile |
 //! | `ledger`, `image`, `promise` | all that the source has taken; all that a copy has; their comparison |
 //!
@@ -43,6 +44,8 @@ mod state;
 #[path = "../../../sql/runtime/tests/simulation/workload.rs"]
 #[expect(dead_code, reason = "here, only the planner is of use")]
 mod statements;
+mod stories;
+mod traps;
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

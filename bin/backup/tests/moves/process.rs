@@ -168,7 +168,8 @@ impl Host for Process {
 
     fn connect(&self, client: Client) -> Client {
         let route = self.simulation.route(site_at(&client.bootstrap()[0]));
-        let route = Route { latency_us: self.fate.latency_us, deeds: self.deeds.clone(), ..route };
+        let route =
+            Route { latency_us: self.fate.latency_us, deeds: self.deeds.clone(), traps: self.simulation.traps.clone(), ..route };
         client.on_notice(|_| {}).carried_by(Arc::new(route))
     }
 

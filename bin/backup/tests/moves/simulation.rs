@@ -4,6 +4,7 @@ use crate::agenda::{Agenda, SECOND};
 use crate::clients::Traffic;
 use crate::ledger::Ledger;
 use crate::sites::{Route, Site, Sites};
+use crate::traps::Traps;
 use futures_util::future::{AbortHandle, abortable};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
@@ -50,6 +51,7 @@ pub struct Simulation {
     pub store: Arc<Mutex<SimStore>>,
     pub ledger: RefCell<Ledger>,
     pub traffic: Traffic,
+    pub traps: Traps,
     /// The ids of the commands that run, and the last id.
     pub processes: RefCell<(BTreeSet<u32>, u32)>,
     random: RefCell<Random>,
@@ -85,6 +87,7 @@ impl Simulation {
             store: Arc::new(Mutex::new(SimStore::new(options.seed))),
             ledger: RefCell::default(),
             traffic: Traffic::default(),
+            traps: Traps::default(),
             processes: RefCell::default(),
             random: RefCell::new(Random::stream(options.seed, 0)),
             spawned: RefCell::default(),
@@ -147,7 +150,7 @@ impl Simulation {
     }
 
     pub fn route(&self, site: usize) -> Route {
-        Route { agenda: self.agenda.clone(), site, latency_us: 0, deeds: Arc::default() }
+        Route { agenda: self.agenda.clone(), site, latency_us: 0, deeds: Arc::default(), traps: Traps::default() }
     }
 
     /// It outwaits each pause of a broker, so none of its requests arrives after a later one.

@@ -3,6 +3,7 @@
 //! A cluster without requests falls behind, and catches up before its next use.
 
 use crate::agenda::{Agenda, MS, Request, micros};
+use crate::traps::Traps;
 use bytes::Bytes;
 use futures_channel::oneshot::channel;
 use ottla_base::protocol::ApiKey;
@@ -209,6 +210,7 @@ pub struct Route {
     /// The time that a request needs to the cluster.
     pub latency_us: u64,
     pub deeds: Arc<Mutex<Deeds>>,
+    pub traps: Traps,
 }
 
 impl Carrier for Route {
@@ -222,6 +224,15 @@ impl Carrier for Route {
 
     fn carry(&self, address: &str, frame: Vec<Bytes>, patience: Duration) -> Wait<'static, Result<Bytes, Failure>> {
         let (frame, now_us, mut deeds) = (frame.concat(), self.agenda.now_us(), self.deeds.lock().unwrap());
+        if let Some(may_go_on) = self.traps.catch(self.site, &frame) {
+            let (route, address) = (Route { traps: Traps::default(), ..self.clone() }, address.to_owned());
+            return Box::pin(async move {
+                if !may_go_on.await {
+                    return Err(Failure::Unreachable { address, why: ErrorKind::ConnectionRefused.into() });
+                }
+                route.carry(&address, vec![frame.into()], patience).await
+            });
+        }
         deeds.steps += 1;
         let is = |key: ApiKey| frame[..2] == (key as i16).to_be_bytes();
         if CHANGES.into_iter().any(is) {
