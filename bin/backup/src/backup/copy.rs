@@ -165,7 +165,9 @@ impl<'a> Copier<'a> {
         for SavedTopic { topic, logs } in &mut all {
             for (at, log) in topic.partitions().zip(logs).filter(|(at, _)| away.contains(at)) {
                 let folder = folder(topic, at.partition);
-                let own = Some(std::mem::take(log)).filter(|_| locked(&self.seen).contains(&folder));
+                // A compaction may have removed markers during a pass that has not come to its check.
+                let is_checked = !topic.is_compacted() || locked(&self.read_at).contains_key(&folder);
+                let own = Some(std::mem::take(log)).filter(|_| is_checked && locked(&self.seen).contains(&folder));
                 let best = earlier
                     .remove(&folder)
                     .filter(|_| !misread.contains(&at))

@@ -11,7 +11,7 @@ use crate::sites::{SOURCE, TARGET};
 use crate::traps::Trap;
 use futures_util::future::join;
 use ottla_backup::Mutant;
-use ottla_base::protocol::ApiKey::{DeleteRecords, DescribeClientQuotas, DescribeConfigs, Fetch, Produce};
+use ottla_base::protocol::ApiKey::{DeleteRecords, DescribeClientQuotas, DescribeConfigs, Fetch, ListOffsets, Produce};
 use ottla_client::{LATEST, Resource};
 use ottla_core::security::SCHEMAS_TOPIC;
 use ottla_sim::World;
@@ -361,4 +361,22 @@ fn the_status_has_the_age_of_the_checkpoint_even_without_the_source() {
         Ok(())
     };
     tell(None, &story).unwrap();
+}
+
+#[test]
+fn a_compacted_partition_that_stays_away_keeps_no_unchecked_pass() {
+    pin(Mutant::FailedPassKeepsItsDate, "keys has [1]", async |story| {
+        story.commit(KEYS, 1).await;
+        let it = &story.it.clone();
+        let meanwhile = async {
+            let first = it.stall(SOURCE, Fetch, KEYS).sprung().await;
+            story.write_plainly(&mut [record(KEYS, FILLER, Some(0))]).await;
+            it.sleep(6 * SECOND).await;
+            let second = first.until(it.stall(SOURCE, Fetch, CLICKS)).await;
+            (second.until(it.refuse(SOURCE, Fetch, KEYS)).await, it.refuse(SOURCE, ListOffsets, KEYS))
+        };
+        assert!(!join(meanwhile, command(it, SOURCE, "backup create --to s3://bucket/place")).await.1.is_ok());
+        assert!(!command(it, TARGET, "backup restore --from s3://bucket/place --skip-damage").await.is_ok());
+        story.require(KEYS, &[]).await
+    });
 }
