@@ -67,6 +67,8 @@ apt_install() {
 need_kcat() { command -v kcat >/dev/null || apt_install kcat; }
 need_valgrind() { command -v valgrind >/dev/null || apt_install valgrind; }
 need_faults() { dpkg -s iproute2 e2fsprogs libfaketime >/dev/null 2>&1 || apt_install iproute2 e2fsprogs libfaketime; }
+# PostgreSQL, Valkey, OpenSearch, Debezium and Apache's worker.
+need_connect() { python3 tests/lanes/prepare.py connect || { reason="the servers for Connect can't be installed"; return 77; }; }
 
 need_linters() {
   command -v shellcheck >/dev/null || apt_install shellcheck || return

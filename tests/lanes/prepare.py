@@ -9,6 +9,7 @@ import os
 import sys
 
 import book_needs
+import connect_needs
 import console
 import kafkatools
 import packages
@@ -39,9 +40,11 @@ def for_workers() -> None:
 INSTALLS = {
     "book": for_book,
     "clients": lambda: [client.install() for client in CLIENTS],
+    "connect": connect_needs.install,
     "console": lambda: console.install(screenshots=False),
     "once": lambda: java_program("OnceClient", [os.path.join(ROOT, "jepsen", "OnceClient.java")]),
     "packages": for_packages,
+    "postgresql": connect_needs.postgresql,
     "prometheus": book_needs.NEEDS["prometheus"],
     "serializers": lambda: [install() for install in schemas_serializers.INSTALLS],
     "sql": sql.install,

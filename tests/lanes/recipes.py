@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs the recipes of the book with the real programs: rsyslog, PostgreSQL, Debezium, Chromium and Apache Kafka.
+"""Runs the recipes of the book with the real programs: rsyslog, PostgreSQL, OpenSearch, Valkey, Debezium, Chromium and Apache Kafka.
 
     recipes.py [PAGE.md …]
 
@@ -11,16 +11,16 @@ import os
 import sys
 
 import book_needs
+import connect_needs
 import kafkatools
 from book import run_pages
-from book_needs import conda, scripts
+from book_needs import scripts
 from book_page import names
 from brokers import ROOT, main
 from catalogue import BUILD, java_program, need_command, run  # book_needs.py knows where it is
 from unpacked import unpack
 
 FOLDER = os.path.join(BUILD, "recipes")
-DEBEZIUM = "3.7.1.Final"
 PYTHON_PACKAGES = ("confluent-kafka==2.16.1", "psycopg[binary]==3.2.10")
 
 
@@ -30,14 +30,6 @@ def rsyslog():
     modules, = glob.glob(os.path.join(root, "usr/lib/*/rsyslog"))
     variables = ["LD_LIBRARY_PATH=" + os.path.dirname(modules), "RSYSLOG_MODDIR=%s/" % modules]
     return scripts("rsyslog", {"rsyslogd": ["env", *variables, os.path.join(root, "usr/sbin/rsyslogd")]})
-
-
-def postgresql():
-    """The machine's, or conda-forge's. The server refuses root, so it gets another user id in a namespace."""
-    found = glob.glob("/usr/lib/postgresql/*/bin/initdb")
-    folder = os.path.dirname(found[0]) if found else conda("postgresql", "initdb")
-    as_user = ["unshare", "--map-user=65534", "--map-group=65534"]
-    return scripts("postgresql", {name: as_user + [os.path.join(folder, name)] for name in ("initdb", "pg_ctl", "psql")})
 
 
 def python_packages():
@@ -59,17 +51,8 @@ def kafka():
     })
 
 
-def debezium():
-    archive = os.path.join(FOLDER, "debezium-connector-postgres-%s-plugin.tar.gz" % DEBEZIUM)
-    if not os.path.exists(archive):
-        need_command("mvn", "maven")
-        artifact = "io.debezium:debezium-connector-postgres:%s:tar.gz:plugin" % DEBEZIUM
-        run("mvn", ["mvn", "-q", "-B", "dependency:copy", "-Dartifact=" + artifact, "-DoutputDirectory=" + FOLDER])
-    return {"DEBEZIUM": archive}
-
-
-NEEDS = {**book_needs.NEEDS, "rsyslog": rsyslog, "postgresql": postgresql, "python-packages": python_packages, "kafka": kafka,
-         "debezium": debezium, "chromium": book_needs.command("chromium")}
+NEEDS = {**book_needs.NEEDS, **connect_needs.NEEDS, "rsyslog": rsyslog, "python-packages": python_packages, "kafka": kafka,
+         "chromium": book_needs.command("chromium")}
 
 
 def lane():
