@@ -1,0 +1,70 @@
+//! [`Table`]: what the catalog says about a table, and the statements that create or extend one.
+
+use super::names::TableName;
+use super::row::{Cell, Row};
+use super::{text, types};
+use ottla_connect_data::DataError;
+use ottla_connect_postgres::{Answer, Statement, quote_identifier, quote_literal};
+use std::collections::BTreeMap;
+
+const DESCRIBE: &str = "\
+    SELECT c.relkind IN ('r', 'p', 'v', 'f') AND c.relnamespace::regnamespace::text NOT IN ('pg_catalog', 'information_schema'), \
+    a.attname, format_type(coalesce(nullif(t.typbasetype, 0), t.oid), NULL), a.attgenerated <> '' \
+    FROM pg_class c LEFT JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped \
+    LEFT JOIN pg_type t ON t.oid = a.atttypid WHERE c.oid = to_regclass($1)";
+
+pub(super) struct Column {
+    /// Without a length, such as `character varying[]`. A domain has that of its base.
+    pub type_name: String,
+    /// Whether PostgreSQL computes its values.
+    pub is_generated: bool,
+}
+
+pub(super) struct Table {
+    /// Not so for PostgreSQL's own tables, and for an index or a sequence of this name.
+    pub takes_rows: bool,
+    pub columns: BTreeMap<String, Column>,
+}
+
+impl Table {
+    pub fn describe(name: &TableName) -> Statement {
+        Statement::new(DESCRIBE, vec![Some(name.to_string())])
+    }
+
+    /// From the answer to [`Table::describe`]. `None` if there is no such table.
+    pub fn of(answer: &Answer) -> Option<Table> {
+        let columns = answer.rows.iter().filter_map(|row| {
+            Some((row.get(1)?.to_owned(), Column { type_name: row.text(2).to_owned(), is_generated: row.flag(3) }))
+        });
+        Some(Table { takes_rows: answer.rows.first()?.flag(0), columns: columns.collect() })
+    }
+}
+
+/// The statement after which the table has all columns of the row. `None` if it has them.
+pub(super) fn evolution(table: Option<&Table>, row: &Row) -> Result<Option<String>, DataError> {
+    let Some(table) = table else { return creation(row).map(Some) };
+    let missing = row.cells().filter(|cell| !table.columns.contains_key(&cell.column));
+    // The rows that exist have no value for a new column, so it allows null.
+    let additions = missing.map(|cell| Ok(format!("ADD COLUMN {}", definition(cell)?))).collect::<Result<Vec<_>, DataError>>()?;
+    Ok((!additions.is_empty()).then(|| format!("ALTER TABLE {} {}", row.table, additions.join(", "))))
+}
+
+fn creation(row: &Row) -> Result<String, DataError> {
+    let mut parts = Vec::new();
+    for cell in row.cells() {
+        parts.push(definition(cell)? + if cell.schema.is_optional() { "" } else { " NOT NULL" });
+    }
+    if !row.key.is_empty() {
+        let key: Vec<String> = row.key.iter().map(|cell| quote_identifier(&cell.column)).collect();
+        parts.push(format!("PRIMARY KEY ({})", key.join(", ")));
+    }
+    Ok(format!("CREATE TABLE {} ({})", row.table, parts.join(", ")))
+}
+
+fn definition(Cell { column, schema, .. }: &Cell) -> Result<String, DataError> {
+    let type_name = types::of(schema);
+    let definition = format!("{} {type_name}", quote_identifier(column));
+    let Some(default) = schema.default() else { return Ok(definition) };
+    let default = text::of(schema, default, &type_name).map_err(|error| error.in_field(column))?;
+    Ok(format!("{definition} DEFAULT {}", quote_literal(&default)))
+}

@@ -1,0 +1,83 @@
+//! [`Temporal`]: dates and times that records hold as numbers, and their text for PostgreSQL.
+
+use jiff::Timestamp;
+use jiff::tz::Offset;
+use ottla_connect_data::{Schema, logical};
+
+const SECONDS_PER_DAY: i64 = 86_400;
+/// The calendar repeats after 400 years.
+const DAYS_PER_ERA: i64 = 146_097;
+/// Debezium's numbers for `infinity` and `-infinity`, in any unit.
+const TIMESTAMP_INFINITIES: [i64; 2] = [9_223_372_036_825_200_000, -9_223_372_036_832_400_000];
+const DATE_INFINITIES: [i64; 2] = [-2_147_472_692, -2_147_472_691];
+
+/// Times have the number of digits after the second.
+#[derive(Clone, Copy)]
+pub(super) enum Temporal {
+    Date,
+    Time(u32),
+    Timestamp(u32),
+    Microseconds,
+}
+
+impl Temporal {
+    pub fn of(schema: &Schema) -> Option<Temporal> {
+        Some(match schema.name()? {
+            logical::DATE | "io.debezium.time.Date" => Temporal::Date,
+            logical::TIME | "io.debezium.time.Time" => Temporal::Time(3),
+            "io.debezium.time.MicroTime" => Temporal::Time(6),
+            "io.debezium.time.NanoTime" => Temporal::Time(9),
+            logical::TIMESTAMP | "io.debezium.time.Timestamp" => Temporal::Timestamp(3),
+            "io.debezium.time.MicroTimestamp" => Temporal::Timestamp(6),
+            "io.debezium.time.NanoTimestamp" => Temporal::Timestamp(9),
+            "io.debezium.time.MicroDuration" => Temporal::Microseconds,
+            _ => return None,
+        })
+    }
+
+    pub fn type_name(self) -> &'static str {
+        match self {
+            Temporal::Date => "date",
+            Temporal::Time(_) => "time(6)",
+            Temporal::Timestamp(_) => "timestamp(6)",
+            Temporal::Microseconds => "interval",
+        }
+    }
+
+    /// `None` if the number is no such time.
+    pub fn text(self, number: i64) -> Option<String> {
+        let infinity =
+            |ends: [i64; 2]| ends.iter().position(|&end| end == number).map(|end| ["infinity", "-infinity"][end].into());
+        match self {
+            Temporal::Date => infinity(DATE_INFINITIES).or_else(|| date(number, "")),
+            Temporal::Time(digits) => (number >= 0).then(|| clock(number, digits)),
+            Temporal::Timestamp(digits) => infinity(TIMESTAMP_INFINITIES).or_else(|| {
+                let day = SECONDS_PER_DAY * 10_i64.pow(digits);
+                date(number.div_euclid(day), &format!(" {}", clock(number.rem_euclid(day), digits)))
+            }),
+            Temporal::Microseconds => Some(format!("{number} microseconds")),
+        }
+    }
+}
+
+fn clock(number: i64, digits: u32) -> String {
+    let (seconds, fraction, width) = (number / 10_i64.pow(digits), number % 10_i64.pow(digits), digits as usize);
+    format!("{:02}:{:02}:{:02}.{fraction:0width$}", seconds / 3600, seconds / 60 % 60, seconds % 60)
+}
+
+/// PostgreSQL has more years than the library.
+fn date(days: i64, time: &str) -> Option<String> {
+    let date = Offset::UTC.to_datetime(Timestamp::from_second(days.rem_euclid(DAYS_PER_ERA) * SECONDS_PER_DAY).ok()?);
+    let year = i64::from(date.year()) + 400 * days.div_euclid(DAYS_PER_ERA);
+    Some(with_year(year, &format!("-{:02}-{:02}{time}", date.month(), date.day())))
+}
+
+fn with_year(year: i64, rest: &str) -> String {
+    if year > 0 { format!("{year:04}{rest}") } else { format!("{:04}{rest} BC", 1 - year) }
+}
+
+/// A time of ISO 8601, whose year may have a sign or be 0, as PostgreSQL reads it.
+pub(super) fn from_iso(text: &str) -> Option<String> {
+    let (year, rest) = text.split_at(1 + text.get(1..)?.find('-')?);
+    Some(with_year(year.parse::<i32>().ok()?.into(), rest))
+}

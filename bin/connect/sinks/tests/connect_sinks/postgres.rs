@@ -1,0 +1,121 @@
+//! The statements of the PostgreSQL sink.
+
+use crate::host::{Peer, assert_outage, bad, record};
+use crate::wire::PostgresWire;
+use ottla_connect_data::envelope::PLACEHOLDER;
+use ottla_connect_data::{Data, Field, Record, Schema, Type, Value};
+use ottla_connect_runtime::{Outcome, Result};
+use ottla_connect_sinks::POSTGRES;
+use ottla_connect_sinks::limits::{COLUMNS_MAX, NAME_BYTES_MAX, QUOTED_BYTES_MAX};
+use std::sync::mpsc::channel;
+
+const SETTINGS: &str = "connection.url=jdbc:postgresql://db.invalid/copy?sslmode=disable connection.username=u insert.mode=upsert \
+    primary.key.mode=record_key primary.key.fields=id";
+
+/// Each table has the column `id` and one more. `answer` gives the count or the error of a statement.
+/// Also returns the statements after the look at the catalog, each followed by its parameters.
+fn write(
+    column: [&'static str; 2],
+    records: &[Record],
+    answer: impl Fn(&str) -> Result<u8, &'static str> + 'static,
+) -> (Result<Outcome>, Vec<String>) {
+    let (mut wire, (log, logged)) = (PostgresWire::default(), channel());
+    let peer = Peer::stream(move |bytes| {
+        wire.answer(bytes, &mut |sql, parameters| {
+            log.send(Vec::from_iter([sql.to_owned()].into_iter().chain(parameters.iter().flatten().cloned()))).unwrap();
+            let columns = [["id", "integer"], column].map(|[name, kind]| ["t", name, kind, "f"].map(String::from).into());
+            Ok((if sql.contains("pg_class") { columns.into() } else { Vec::new() }, format!("DONE {}", answer(sql)?)))
+        })
+    });
+    (peer.write(POSTGRES, SETTINGS, records), logged.try_iter().skip(4).flatten().collect())
+}
+
+fn row(topic: &str, names: &[&str], data: &Data) -> Record {
+    let schema = Schema::of_fields(names.iter().map(|name| Field::new(name, data.schema.clone().unwrap())).collect());
+    let value = Value::structure(&schema, vec![data.value.clone(); names.len()]);
+    Record::new(topic.into(), Data::new(&Schema::new(Type::Int32), Value::Int32(7)), Data::new(&schema, value))
+}
+
+#[test]
+fn names_are_quoted_and_values_are_parameters() {
+    let (outcome, sent) = write(["a\"; --", "text"], &[row("My.\"t", &["A\"; --"], &Data::string("it's $1"))], |_| Ok(1));
+    let insert = r#"INSERT INTO "my_""t" ("id", "a""; --") OVERRIDING SYSTEM VALUE VALUES ($1, $2)"#;
+    let upsert = format!(r#"{insert} ON CONFLICT ("id") DO UPDATE SET "a""; --" = EXCLUDED."a""; --""#);
+    assert_eq!(sent, [&upsert, "7", "it's $1", "COMMIT"]);
+    assert_eq!(outcome, Ok(Outcome::Written));
+}
+
+#[test]
+fn values_get_the_text_of_their_column() {
+    let time = |name: &str, number| {
+        Data::new(&Schema::new(Type::Int64).named(&format!("io.debezium.time.{name}")), Value::Int64(number))
+    };
+    let named = |name, text| Data::new(&Schema::new(Type::String).named(name), Value::string(text));
+    let texts = Schema::new(Type::Array(Schema::new(Type::String).optional()));
+    let bits = Schema::new(Type::Bytes).named("io.debezium.data.Bits").with_parameter("length", "11");
+    for (column, data, expected) in [
+        ("date", time("Date", -719_163), "0001-12-31 BC"),
+        ("date", time("Date", 2_932_897), "10000-01-01"),
+        ("time without time zone", time("MicroTime", 86_400_000_000), "24:00:00.000000"),
+        ("timestamp without time zone", time("Timestamp", -1), "1969-12-31 23:59:59.999"),
+        ("timestamp without time zone", time("MicroTimestamp", 9_223_372_036_825_200_000), "infinity"),
+        ("timestamp without time zone", time("NanoTimestamp", i64::MIN), "1677-09-21 00:12:43.145224192"),
+        ("bigint", time("MicroTimestamp", 5), "5"),
+        ("timestamp with time zone", named("io.debezium.time.ZonedTimestamp", "-0043-03-15T12:00Z"), "0044-03-15T12:00Z BC"),
+        ("hstore", named("io.debezium.data.Json", r#"{"a\"":null,"b":"=>"}"#), r#""a\""=>NULL,"b"=>"=>""#),
+        (
+            "text[]",
+            Data::new(&texts, Value::Array([Value::Null, "NULL".into(), "\",\\".into()].into())),
+            r#"{NULL,"NULL","\",\\"}"#,
+        ),
+        ("bit", Data::new(&bits, Value::bytes(&[3, 1])), "00100000011"),
+    ] {
+        assert_eq!(write(["a", column], &[row("t", &["a"], &data)], |_| Ok(1)).1[2], expected);
+    }
+}
+
+#[test]
+fn a_record_that_would_land_elsewhere_is_bad() {
+    let (text, many) = (Data::string("x"), Vec::from_iter((0..COLUMNS_MAX).map(|number| format!("c{number}"))));
+    for (wrong, word) in [
+        (row("Ottla.Connect.Offsets", &["a"], &text), "reserved"),
+        (row(&"t".repeat(NAME_BYTES_MAX + 1), &["a"], &text), "RegexRouter"),
+        (row("t", &[&"a".repeat(QUOTED_BYTES_MAX + 1)], &text), &format!("\"{}\"", "a".repeat(QUOTED_BYTES_MAX))),
+        (row("t", &["a", "A"], &text), "ReplaceField"),
+        (row("t", &["xmin"], &text), "ReplaceField"),
+        (row("t", &Vec::from_iter(many.iter().map(String::as_str)), &text), "field.include.list"),
+        (row("t", &["b"], &text), r#"ALTER TABLE "t" ADD COLUMN "b" text"#),
+        (row("t", &["a"], &Data::string("a\0b")), "NUL"),
+        (row("t", &["a"], &Data::new(&Schema::new(Type::Bytes), Value::bytes(b"x"))), "bytea"),
+        (record("t", "1", r#"{"a":"x"}"#), "schemas.enable"),
+    ] {
+        let (outcome, sent) = write(["a", "text"], &[row(&"t".repeat(NAME_BYTES_MAX), &["a"], &text), wrong], |_| Ok(1));
+        assert_eq!(bad(outcome, word), [1]);
+        assert!(!sent.contains(&"COMMIT".to_owned()));
+    }
+}
+
+#[test]
+fn a_placeholder_needs_its_row() {
+    let records = [row("t", &["a"], &Data::string(PLACEHOLDER))];
+    assert_eq!(write(["a", "text"], &records, |_| Ok(1)).1, [r#"SELECT FROM "t" WHERE "id" = $1"#, "7", "COMMIT"]);
+    assert_eq!(bad(write(["a", "text"], &records, |sql| Ok(sql.starts_with("UPDATE").into())).0, "REPLICA IDENTITY FULL"), [0]);
+}
+
+#[test]
+fn only_an_error_of_a_row_makes_a_record_bad() {
+    let records = [row("t", &["a"], &Data::string("x"))];
+    let fail = |verb: &'static str, code| {
+        write(["a", "text"], &records, move |sql| if sql.starts_with(verb) { Err(code) } else { Ok(1) }).0
+    };
+    for (verb, code) in [("INSERT", "22001"), ("INSERT", "P0001"), ("COMMIT", "23503")] {
+        assert!(matches!(fail(verb, code), Ok(Outcome::Refused(_))), "{code}");
+    }
+    for (verb, code) in [("INSERT", "40P01"), ("INSERT", "53100"), ("INSERT", "42501"), ("INSERT", "42P10"), ("UPDATE", "23514")]
+    {
+        assert_outage(fail(verb, code), code);
+    }
+    let (outcome, sent) = write(["a", "text"], &records, |_| Ok(0));
+    assert_outage(outcome, "other offsets");
+    assert!(sent.is_empty());
+}
