@@ -49,6 +49,8 @@ pub mod carrier;
 mod classic_member;
 mod cluster;
 mod committed;
+#[doc(hidden)]
+pub mod connect;
 mod consumer_member;
 mod coordinator;
 mod driver;
@@ -73,6 +75,7 @@ mod range_reader;
 mod reader;
 mod registry;
 pub mod reset;
+mod rest;
 mod retries;
 mod scope;
 mod security;

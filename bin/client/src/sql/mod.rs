@@ -7,12 +7,7 @@ mod rows;
 pub use rows::{Event, Rows, cell_text};
 
 use crate::ClientFile;
-use crate::configuration::Address;
-use crate::encryption::Encryption;
-use crate::http_client::{Exchange, Url};
-use crate::login::Login;
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
+use crate::rest::Rest;
 use serde_json::Value;
 use std::io::{BufReader, Read};
 use std::time::Duration;
@@ -26,9 +21,7 @@ const MEDIA_TYPE: &str = "application/vnd.ksql.v1+json";
 /// A client of one server. Cheap to clone.
 #[derive(Clone)]
 pub struct SqlClient {
-    url: Url,
-    encryption: Option<Encryption>,
-    authorization: Option<String>,
+    rest: Rest,
 }
 
 /// The reason why a request has failed.
@@ -49,38 +42,29 @@ struct ErrorAnswer {
 impl SqlClient {
     /// A client without a login. `setting` gives Kafka's `ssl.` settings. The error is a sentence without a full stop.
     pub fn new(url: &str, setting: &dyn Fn(&str) -> Option<String>) -> Result<SqlClient, String> {
-        let url: Url = url.parse().map_err(|reason| format!("The SQL server's address {reason}"))?;
-        let encryption = url.has_tls.then(|| Encryption::read(setting)).transpose()?;
-        Ok(SqlClient { url, encryption, authorization: None })
+        let url = url.parse().map_err(|reason| format!("The SQL server's address {reason}"))?;
+        Ok(SqlClient { rest: Rest::new(url, MEDIA_TYPE, setting)? })
     }
 
     /// The same client, which sends this value of the header `Authorization`.
     pub fn with_authorization(self, value: String) -> SqlClient {
-        SqlClient { authorization: Some(value), ..self }
+        SqlClient { rest: self.rest.with_authorization(value) }
     }
 
     /// The same client, which logs in by HTTP Basic.
     pub fn with_login(self, user: &str, password: &str) -> SqlClient {
-        self.with_authorization(format!("Basic {}", STANDARD.encode(format!("{user}:{password}"))))
+        SqlClient { rest: self.rest.with_login(user, password) }
     }
 
     /// Logs in as the file's SASL user, if the server is on the host of one of the file's brokers. The password never crosses a
     /// network without TLS.
     pub fn with_sasl_user(self, file: &ClientFile) -> SqlClient {
-        let mut brokers = file.get("bootstrap.servers").unwrap_or_default().split(',');
-        if let Some(Login::Plain { user, password } | Login::Scram { user, password, is_token: false, .. }) =
-            file.security.login.as_deref()
-            && (self.url.has_tls || self.url.is_loopback())
-            && brokers.any(|broker| Address::parse(broker.trim()).is_ok_and(|broker| self.url.has_host(&broker.host)))
-        {
-            return self.with_login(user, password);
-        }
-        self
+        SqlClient { rest: self.rest.with_sasl_user(file) }
     }
 
     /// The server's address.
     pub fn url(&self) -> String {
-        self.url.to_string().trim_end_matches('/').to_owned()
+        self.rest.url()
     }
 
     /// `GET` of a path that begins with a slash.
@@ -106,12 +90,7 @@ impl SqlClient {
 
     /// The body of an answer with the status 200.
     fn open(&self, method: &str, path: &str, body: &str, patience: Duration) -> Result<impl Read + Send + use<>, SqlFailure> {
-        let mut headers = vec![("Accept", MEDIA_TYPE), ("Content-Type", MEDIA_TYPE)];
-        headers.extend(self.authorization.as_deref().map(|value| ("Authorization", value)));
-        let (headers, body) = (headers.as_slice(), body.as_bytes());
-        let exchange = Exchange { method, headers, body, answer_bytes_max: ANSWER_BYTES_MAX, reads_errors: true, patience };
-        let tls = self.encryption.as_ref().map(|encryption| &encryption.config);
-        let (status, answer) = exchange.open(&self.url.join(path), tls).map_err(|reason| self.unanswered(&reason))?;
+        let (status, answer) = self.rest.open(method, path, body, patience).map_err(|reason| self.unanswered(&reason))?;
         if status == 200 {
             return Ok(answer);
         }
@@ -129,8 +108,6 @@ impl SqlClient {
     }
 
     fn unanswered(&self, reason: &str) -> SqlFailure {
-        // The TLS library says this about an answer in plain HTTP.
-        let reason = if reason.contains("InvalidContentType") { "the port has no TLS, so begin with http://" } else { reason };
         SqlFailure { status: None, message: format!("No SQL server answers at {}: {reason}.", self.url()) }
     }
 }
