@@ -9,6 +9,7 @@ const NAVIGATION = [
   ['Groups', 'groups', 'M2 8h4m0 0 3-4.5h5M6 8h8M6 8l3 4.5h5'],
   ['Schemas', 'schemas', 'M6 2.5H4.5v4L3 8l1.5 1.5v4H6M10 2.5h1.5v4L13 8l-1.5 1.5v4H10'],
   ['SQL', 'sql', 'M2.5 4l4 4-4 4M8.5 12h5'],
+  ['Connectors', 'connectors', 'M6 2v3M10 2v3M4 5h8v2.5a4 4 0 0 1-8 0zM8 11.5V14'],
   ['Brokers', 'brokers', 'M2 2.5h12v4.5H2zM2 9h12v4.5H2zM4.5 4.75h.1M4.5 11.25h.1'],
   ['Timeline', 'timeline', 'M8 2a6 6 0 1 0 0 12A6 6 0 0 0 8 2zM8 5v3l2 1.5'],
   ['Access', 'access', 'M3.5 7h9v6.5h-9zM5.5 7V5a2.5 2.5 0 0 1 5 0v2'],

@@ -1,15 +1,16 @@
 // @ts-check
 // The editor of the SQL screen: it sends statements one after the other, and shows their results, live rows and errors.
 import { post, stream, url } from './api.js';
+import { login } from './password.js';
 import { html, me, plural, useEffect, useRef, useState, Badge, Field, Table } from './ui.js';
 
 const ROWS_MAX = 200;
 // A comment, a quoted text, a word or any other sign. A quote or a comment without an end takes the rest.
 const TOKEN = /(--.*|\/\*[^]*?(?:\*\/|$))|(?:'[^']*'?)+|(?:`[^`]*`?)+|(?:"[^"]*"?)+|\w+|\S/g;
 
-// The draft, the values of SET and DEFINE, and the login outlast a visit to another screen. They stay in memory only.
-export const session = { text: '', properties: {}, variables: {}, headers: {} };
-addEventListener('logout', () => Object.assign(session, { text: '', properties: {}, variables: {}, headers: {} }));
+// The draft and the values of SET and DEFINE outlast a visit to another screen. They stay in memory only.
+export const session = { text: '', properties: {}, variables: {} };
+addEventListener('logout', () => Object.assign(session, { text: '', properties: {}, variables: {} }));
 
 // The statements of a text, each with its place and its tokens.
 function split(text) {
@@ -36,7 +37,7 @@ function remember(verb, tokens) {
 
 // Runs one statement, and fills `result` as the answer arrives.
 async function execute(sql, tokens, result, signal) {
-  const { properties, variables, headers } = session;
+  const { properties, variables } = session, { headers } = login;
   const request = { sql, properties, variables }, verb = tokens[0].toUpperCase(), isSetting = /^(UN)?(SET|DEFINE)$/.test(verb);
   if (verb !== 'SELECT' && verb !== 'PRINT') {
     // A read-only console takes no POST. Its next query reports a wrong setting.

@@ -1,8 +1,10 @@
 // @ts-check
 // SQL: the editor, the lists of streams, tables and queries, and a page for each of them.
-import { get, post, url, useAction, usePoll } from '../api.js';
-import { Editor, session } from '../sql-editor.js';
-import { html, count, go, link, me, Badge, Confirm, Empty, Facts, Field, Opener, Page, Problem, Section, Table } from '../ui.js';
+import { post, url, useAction, usePoll } from '../api.js';
+import { Password, login, needsPassword } from '../password.js';
+import { Editor } from '../sql-editor.js';
+import { html, count, go, link, me, Badge, Confirm, Empty, Facts, Opener, Page, Problem, Section, Table } from '../ui.js';
+import { Status } from './connectors.js';
 
 const quoted = (name) => '`' + name.replaceAll('`', '``') + '`';
 const linkTo = (...parts) => html`<a href=${link(parts)}>${parts.at(-1)}</a>`;
@@ -57,6 +59,11 @@ const Source = (source) => html`<${Sources} rows=${[source]} /><pre>${source.sta
 function Entity({ entity }) {
   const { message = entity.commandStatus?.message, sourceDescription, queryDescription } = entity;
   if (message) return html`<p class="note ok" role="status">${message}</p>`;
+  if (entity.info || entity.connectorName) {
+    return html`<p class="note ok" role="status">${entity.info ? ['Created connector ', linkTo('connectors', entity.info.name)] : `Dropped connector ${entity.connectorName}`}</p>
+      ${entity.warnings.map((warning) => html`<p class="note warn">${warning.message}</p>`)}`;
+  }
+  if (entity.status?.connector) return html`<${Status} ...${entity} />`;
   if (entity.queries) return html`<${Queries} rows=${entity.queries} />`;
   const described = (sourceDescription ? [sourceDescription] : entity.sourceDescriptions)?.map(Source)
     ?? (queryDescription ? [queryDescription] : entity.queryDescriptions)?.map(Query);
@@ -68,22 +75,8 @@ function Entity({ entity }) {
     columns=${Object.keys(rows[0] ?? {}).map((label) => ({ label, cell: (row) => text(row[label]) }))} />`;
 }
 
-// The SQL server checks the password itself, and the console's cookie has none.
-function Password({ onDone }) {
-  const action = useAction();
-  const send = (event) => {
-    event.preventDefault();
-    const login = new TextEncoder().encode(`${me.principal.replace('User:', '')}:${event.target.elements[0].value}`);
-    const headers = { Authorization: 'Basic ' + btoa(String.fromCharCode(...login)) };
-    action.run(() => get(url(['sql']), headers).then(() => onDone(Object.assign(session.headers, headers))));
-  };
-  return html`<form class="login card" onSubmit=${send}><p>The SQL server needs the password of ${me.principal}, to apply your ACLs.</p>
-    <${Field} label="Password" type="password" autocomplete="current-password" required />
-    <${Problem} error=${action.error} always /><button class="primary" aria-busy=${action.busy}>Continue</button></form>`;
-}
-
 function QueryActions({ id, state, queryType, action, reload }) {
-  const send = (verb) => post(url(['sql', 'statements']), { sql: `${verb} ${quoted(id)};` }, session.headers);
+  const send = (verb) => post(url(['sql', 'statements']), { sql: `${verb} ${quoted(id)};` }, login.headers);
   const verb = state === 'PAUSED' ? 'Resume' : 'Pause';
   return html`${queryType === 'PERSISTENT' && html`<button aria-busy=${action.busy} onClick=${() => action.run(() => send(verb).then(reload))}>${verb}</button>`}
     <${Opener} class="danger" dialog=${(close) => html`<${Confirm} title="Terminate the query" name=${id} submit="Terminate" onClose=${close}
@@ -99,10 +92,10 @@ function Overview({ has_server, streams, tables, queries, reload }) {
 
 export default function Sql({ parts: [, kind, name] }) {
   const isQuery = kind === 'queries', action = useAction();
-  const { data, error, reload } = usePoll(url(name ? ['sql', isQuery ? kind : 'sources', name] : ['sql']), 2000, session.headers);
+  const { data, error, reload } = usePoll(url(name ? ['sql', isQuery ? kind : 'sources', name] : ['sql']), 2000, login.headers);
   const actions = name && isQuery && data && !me.read_only && html`<${QueryActions} ...${data} action=${action} reload=${reload} />`;
   return html`<${Page} title=${name ?? 'SQL'} parent=${name && ['SQL', '#/sql']} badge=${data && State(data)} actions=${actions}>
-    ${me.login && /^(SQL_LOGIN|SASL_)/.test(error?.error) ? html`<${Password} onDone=${reload} />` : html`<${Problem} error=${action.error ?? error} />`}
+    ${needsPassword(error) ? html`<${Password} server="SQL server" part="sql" onDone=${reload} />` : html`<${Problem} error=${action.error ?? error} />`}
     ${error?.error === 'SQL_SERVER_NOT_AVAILABLE' && html`<p>Check that <code>ottla sql serve</code> runs there. This page keeps trying.</p>`}
     ${data && html`<${name ? isQuery ? Query : Source : Overview} ...${data} reload=${reload} />`}<//>`;
 }

@@ -6,7 +6,7 @@
 use crate::configuration::{CONSOLE_LISTENER, HTTP_TLS, HttpPlace, METRICS_LISTENER, NodeConfiguration, REGISTRY_LISTENER};
 use crate::console::ROUTES;
 use crate::host::TokioHost;
-use crate::http::{Assets, Front, Gateway, Here, Server, Sessions, SqlServer};
+use crate::http::{Assets, ConnectWorker, Front, Gateway, Here, Server, Sessions, SqlServer};
 use crate::metrics::{Counted, Guard, Metrics};
 use crate::registry::{Directory, RegistrySite, Service};
 use crate::tls::{Credentials, ListenerCredentials};
@@ -92,6 +92,7 @@ impl HttpPorts {
             metrics.running(lookout.clone(), counted);
         }
         here.sql = SqlServer::of(node)?;
+        here.connect = ConnectWorker::of(node)?;
         let (gateway, passwords) = Gateway::open(node, running, &self.server, here, ROUTES);
         let sessions = Arc::new(Sessions::new(node, passwords, running.1));
         // Also without its listener: the console and the validation of produced records need the registry.

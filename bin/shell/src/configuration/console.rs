@@ -2,7 +2,9 @@
 
 use super::http::HTTP_LISTENER;
 use super::layers::Counting;
-use super::own::{CONSOLE_ANONYMOUS, CONSOLE_ASSETS, CONSOLE_HOSTS, CONSOLE_LISTENER, CONSOLE_SQL_URL, REGISTRY_LISTENER};
+use super::own::{
+    CONSOLE_ANONYMOUS, CONSOLE_ASSETS, CONSOLE_CONNECT_URL, CONSOLE_HOSTS, CONSOLE_LISTENER, CONSOLE_SQL_URL, REGISTRY_LISTENER,
+};
 use super::{HttpPlace, ListenerSettings, NodeConfiguration};
 use crate::http_client::Url;
 use std::net::IpAddr;
@@ -30,6 +32,8 @@ pub struct ConsoleSettings {
     pub assets: Option<PathBuf>,
     /// `ottla.console.sql.url`, and the settings that have the trust store for it.
     pub sql: Option<(String, ListenerSettings)>,
+    /// `ottla.console.connect.url`, and the same settings.
+    pub connect: Option<(String, ListenerSettings)>,
 }
 
 impl ConsoleSettings {
@@ -43,16 +47,21 @@ impl ConsoleSettings {
             Some(text) => return Err((CONSOLE_ANONYMOUS, format!("{CONSOLE_ANONYMOUS}={text} is not read or write."))),
         };
         let hosts = filled(CONSOLE_HOSTS).unwrap_or_default().split(',').map(str::trim).filter(|host| !host.is_empty());
-        if let Some(Err(reason)) = filled(CONSOLE_SQL_URL).map(str::parse::<Url>) {
-            return Err((CONSOLE_SQL_URL, format!("{CONSOLE_SQL_URL} {reason}.")));
-        }
-        let all = counting.values().map(|entry| (entry.name.as_str(), entry.value.as_str()));
+        let server = |name: &'static str| {
+            let Some(url) = filled(name) else { return Ok(None) };
+            let all = counting.values().map(|entry| (entry.name.as_str(), entry.value.as_str()));
+            match url.parse::<Url>() {
+                Ok(_) => Ok(Some((url.to_owned(), ListenerSettings::of(HTTP_LISTENER, all)))),
+                Err(reason) => Err((name, format!("{name} {reason}."))),
+            }
+        };
         Ok(ConsoleSettings {
             place: HttpPlace::read(counting, CONSOLE_LISTENER)?,
             anonymous,
             hosts: hosts.map(str::to_owned).collect(),
             assets: filled(CONSOLE_ASSETS).map(PathBuf::from),
-            sql: filled(CONSOLE_SQL_URL).map(|url| (url.to_owned(), ListenerSettings::of(HTTP_LISTENER, all))),
+            sql: server(CONSOLE_SQL_URL)?,
+            connect: server(CONSOLE_CONNECT_URL)?,
         })
     }
 }

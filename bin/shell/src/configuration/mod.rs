@@ -44,8 +44,8 @@ pub use ottla_system::configuration::{
     setting_behind_prefix,
 };
 pub use own::{
-    AUDIT_FILE, CONSOLE_ANONYMOUS, CONSOLE_HOSTS, CONSOLE_LISTENER, CONSOLE_SQL_URL, HTTP_TLS, HTTP_USERS_FILE, LOG_FORMAT,
-    LOG_LEVEL, METRICS_LISTENER, OWN_SETTINGS, REGISTRY_LISTENER, SECRET_FILE, own_setting,
+    AUDIT_FILE, CONSOLE_ANONYMOUS, CONSOLE_CONNECT_URL, CONSOLE_HOSTS, CONSOLE_LISTENER, CONSOLE_SQL_URL, HTTP_TLS,
+    HTTP_USERS_FILE, LOG_FORMAT, LOG_LEVEL, METRICS_LISTENER, OWN_SETTINGS, REGISTRY_LISTENER, SECRET_FILE, own_setting,
 };
 pub use remote::read_remote_store;
 pub use sasl::{key_file_faults, plain_passwords, reception};

@@ -246,6 +246,7 @@ impl NodeConfiguration {
                 hosts: Vec::new(),
                 assets: None,
                 sql: None,
+                connect: None,
             }),
             http: http.unwrap_or_default(),
             disk_reserve: disk_reserve.unwrap_or_default(),

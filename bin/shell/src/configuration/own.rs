@@ -33,6 +33,8 @@ pub const CONSOLE_HOSTS: &str = "ottla.console.hosts";
 pub const CONSOLE_ASSETS: &str = "ottla.console.assets";
 /// The SQL server behind the console's SQL page.
 pub const CONSOLE_SQL_URL: &str = "ottla.console.sql.url";
+/// The Connect worker behind the console's page of connectors.
+pub const CONSOLE_CONNECT_URL: &str = "ottla.console.connect.url";
 
 /// Free bytes on the volume of `log.dirs`. With less, the broker refuses new records with KAFKA_STORAGE_ERROR, so that deletions, metadata and
 /// elections still have space.
@@ -92,7 +94,7 @@ pub const REMOTE_STORAGE: &str = "ottla.remote.storage";
 pub const AUDIT_FILE: &str = "ottla.audit.log.file";
 
 /// All settings of Ottla.
-pub const OWN_SETTINGS: [OwnSetting; 45] = [
+pub const OWN_SETTINGS: [OwnSetting; 46] = [
     setting(
         CLUSTER_ID,
         None,
@@ -120,6 +122,7 @@ pub const OWN_SETTINGS: [OwnSetting; 45] = [
     ),
     setting(CONSOLE_ASSETS, None, "Folder from which the console serves its page, instead of the files in the program."),
     setting(CONSOLE_SQL_URL, None, "Address of the SQL server for the console's SQL page, such as http://127.0.0.1:8088."),
+    setting(CONSOLE_CONNECT_URL, None, "Address of a Connect worker for the console, such as http://127.0.0.1:8083."),
     setting(REGISTRY_LISTENER, Some("127.0.0.1:8081"), "Address of the schema registry: host:port, or off."),
     setting(
         DISK_RESERVE,

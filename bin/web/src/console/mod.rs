@@ -6,6 +6,7 @@
 
 mod acls;
 mod cluster;
+mod connectors;
 mod event_merge;
 mod event_sight;
 mod events;

@@ -1,7 +1,8 @@
 //! Maps each path of the console's HTTP API to its handler. The login's routes, `/api/session` and `/api/me`, belong to `http/`.
 
 use super::{
-    acls, cluster, events, groups, nodes, partitions, plan, records, reset, roles, schemas, series, settings, sql, topics, users,
+    acls, cluster, connectors, events, groups, nodes, partitions, plan, records, reset, roles, schemas, series, settings, sql,
+    topics, users,
 };
 use crate::http::Route;
 
@@ -38,6 +39,11 @@ pub const ROUTES: &[Route] = &[
     Route::post("/api/sql/statements", sql::execute),
     Route::get("/api/sql/rows", sql::rows),
     Route::post("/api/sql/rows", sql::rows),
+    Route::get("/api/connectors", connectors::list),
+    Route::get("/api/connectors/{name}", connectors::describe),
+    Route::post("/api/connectors/{name}/pause", connectors::pause),
+    Route::post("/api/connectors/{name}/resume", connectors::resume),
+    Route::post("/api/connectors/{name}/restart", connectors::restart),
     Route::get("/api/users", users::list),
     Route::post("/api/users", users::create),
     Route::patch("/api/users/{user}", users::replace_password),

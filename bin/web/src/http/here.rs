@@ -2,7 +2,7 @@
 //! these reads, so the handler must first check the user's permission with [`super::Call::require`].
 
 use super::limits::LOOK_MAX;
-use super::{Caller, SqlServer};
+use super::{Caller, ConnectWorker, SqlServer};
 use crate::history::History;
 use ottla_net::{Lookout, NodeMetrics, OpenControllers};
 use ottla_registry::{Answer, Error, Request};
@@ -36,6 +36,8 @@ pub struct Here {
     pub(super) registry: OnceLock<AskRegistry>,
     /// The SQL server of its console, if the settings name one.
     pub(crate) sql: Option<SqlServer>,
+    /// The Connect worker of its console, if the settings name one.
+    pub(crate) connect: Option<ConnectWorker>,
     /// The controllers that undo its logins and ACLs.
     pub(crate) open_controllers: OpenControllers,
     lookout: Lookout,
@@ -56,6 +58,7 @@ impl Here {
             fsyncs,
             registry: OnceLock::new(),
             sql: None,
+            connect: None,
             open_controllers: OpenControllers::default(),
             lookout,
             runtime,

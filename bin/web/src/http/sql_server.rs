@@ -5,7 +5,7 @@
 
 use super::{Caller, Refusal};
 use crate::client::sql::{SqlClient, SqlFailure};
-use crate::configuration::{CONSOLE_SQL_URL, NodeConfiguration};
+use crate::configuration::{CONSOLE_SQL_URL, ListenerSettings, NodeConfiguration};
 use ottla_core::security::Proof;
 use std::time::Duration;
 
@@ -23,9 +23,7 @@ impl SqlServer {
     /// The server of this broker's settings. The error is a sentence.
     pub(crate) fn of(node: &NodeConfiguration) -> Result<Option<SqlServer>, String> {
         let Some((url, settings)) = &node.console.sql else { return Ok(None) };
-        // The console shows no certificate: it must not act as the broker.
-        let trust = |name: &str| settings.get(name).filter(|_| name.starts_with("ssl.truststore.")).map(str::to_owned);
-        let client = SqlClient::new(url, &trust).map_err(|reason| format!("{CONSOLE_SQL_URL}: {reason}."))?;
+        let client = SqlClient::new(url, &trust_of(settings)).map_err(|reason| format!("{CONSOLE_SQL_URL}: {reason}."))?;
         Ok(Some(SqlServer { client, checks_clients: node.checks_clients() }))
     }
 
@@ -43,6 +41,11 @@ impl SqlServer {
             None => Err(failure.into()),
         }
     }
+}
+
+/// Only the trust store. The console shows no certificate, because it must not act as the broker.
+pub(super) fn trust_of(settings: &ListenerSettings) -> impl Fn(&str) -> Option<String> {
+    |name| settings.get(name).filter(|_| name.starts_with("ssl.truststore.")).map(str::to_owned)
 }
 
 impl From<SqlFailure> for Refusal {
