@@ -24,7 +24,9 @@ fn the_book_lists_the_limits() {
         "bin/web/src",
         "bin/tools/src",
         "bin/registry/src",
+        "bin/service/src",
         "bin/sql",
+        "bin/connect",
         "bin/backup/src",
     ]
     .map(sources)

@@ -19,7 +19,7 @@ use ottla_core::security::Operation;
 /// The table of settings that Kafka does not have.
 const OWN_SETTINGS: &str = "bin/shell/src/configuration/own.rs";
 /// The tools that read settings of Kafka's clients, or of SQL.
-const TOOLS: [&str; 3] = ["bin/tools/src/kafka/", "bin/client/src/", "bin/sql/"];
+const TOOLS: [&str; 4] = ["bin/tools/src/kafka/", "bin/client/src/", "bin/service/", "bin/sql/"];
 /// The code that writes the metrics.
 const METRICS: [&str; 2] = ["bin/web/src/metrics/", "bin/sql/server/src/"];
 /// Settings of Kafka's clients that no tool reads.

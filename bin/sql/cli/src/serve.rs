@@ -1,14 +1,12 @@
 //! `ottla sql serve`: runs a SQL server until a signal stops it.
 
 use ottla_client::printable_lines;
+use ottla_service::settings::pair;
 use ottla_sql_server::{Server, Sources};
 use ottla_system::configuration::variables;
-use ottla_system::signals;
 use std::io::{self, Write};
 use std::path::PathBuf;
 use std::process::ExitCode;
-use std::sync::mpsc::channel;
-use std::thread;
 
 const EXAMPLES: &str = "\
 Variables such as KSQL_BOOTSTRAP_SERVERS override the file, and options override both. `ottla docs sql-server` lists the settings.
@@ -57,21 +55,7 @@ impl Serve {
     }
 
     fn serve(self) -> Result<(), String> {
-        let (signals, (stop, stopped)) = (signals::watch()?, channel());
-        if self.stop_with_parent {
-            let stop = stop.clone();
-            thread::spawn(move || {
-                drop(io::copy(&mut io::stdin(), &mut io::sink()));
-                stop.send(())
-            });
-        }
-        thread::spawn(move || {
-            let _ = signals.recv().map(|_| stop.send(()));
-            // The second signal ends the server at once, which loses nothing.
-            if let Ok(second) = signals.recv() {
-                std::process::exit(second.exit_code().into());
-            }
-        });
+        let stopped = ottla_service::stop::requests(self.stop_with_parent)?;
         let server = Server::start(&self.sources())?;
         let _ = writeln!(io::stdout(), "The SQL server listens on {}", server.url());
         let _ = stopped.recv();
@@ -91,8 +75,4 @@ impl Serve {
         let flags = options.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).chain(self.set).collect();
         Sources { file: self.file, variables: variables::of_process(), flags }
     }
-}
-
-fn pair(text: &str) -> Result<(String, String), &'static str> {
-    text.split_once('=').map(|(name, value)| (name.trim().to_owned(), value.to_owned())).ok_or("write it as NAME=VALUE")
 }

@@ -54,7 +54,7 @@ pub fn replay(service: &Service, user: &User, query_id: &str) -> Result<Replayed
 fn authorize(user: &User, deployed: &Deployed) -> Result<(), ApiError> {
     user.require(Operation::Read, deployed.inputs().chain(&deployed.deployment.dead_letter_topic))?;
     // Letters change the result. The result of a source table is the table over its input.
-    user.require(Operation::Write, deployed.topics().last())
+    Ok(user.require(Operation::Write, deployed.topics().last())?)
 }
 
 struct Replay<'a> {

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use ottla_client::Failure;
-use ottla_client::protocol::ErrorCode;
+use ottla_service::error as service;
 use ottla_sql_language::Position;
 use serde_json::{Value, json};
 use std::fmt;
@@ -52,7 +52,7 @@ pub struct ApiError {
 impl ApiError {
     /// The thread of the request has panicked.
     pub fn bug() -> ApiError {
-        Code::Internal.error("This is a bug of Ottla. The server's log has the details.")
+        service::Error::bug().into()
     }
 
     pub fn in_statement(self, text: &str) -> ApiError {
@@ -107,23 +107,29 @@ impl From<ottla_sql_language::Error> for ApiError {
     }
 }
 
+impl From<service::Error> for ApiError {
+    fn from(error: service::Error) -> ApiError {
+        let code = match error.code {
+            service::Code::BadRequest | service::Code::Conflict => Code::BadRequest,
+            service::Code::Refused => Code::BadStatement,
+            service::Code::Unauthorized => Code::Unauthorized,
+            service::Code::Forbidden => Code::Forbidden,
+            service::Code::TopicDenied => Code::TopicDenied,
+            service::Code::NotFound => Code::NotFound,
+            service::Code::WrongMethod => Code::WrongMethod,
+            service::Code::Timeout => Code::Timeout,
+            service::Code::TooLarge => Code::TooLarge,
+            service::Code::Internal => Code::Internal,
+            service::Code::Unavailable => Code::Unavailable,
+            service::Code::NotReady => Code::NotReady,
+        };
+        code.error(error.message)
+    }
+}
+
 impl From<Failure> for ApiError {
     fn from(failure: Failure) -> ApiError {
-        let denials = [
-            ErrorCode::TopicAuthorizationFailed,
-            ErrorCode::GroupAuthorizationFailed,
-            ErrorCode::ClusterAuthorizationFailed,
-            ErrorCode::TransactionalIdAuthorizationFailed,
-        ];
-        let is_refusal = matches!(failure, Failure::Told { .. }) && !failure.may_pass();
-        let code = if denials.into_iter().any(|denial| failure.is(denial)) {
-            Code::TopicDenied
-        } else if is_refusal || failure.is_unknown_topic() {
-            Code::BadStatement
-        } else {
-            Code::Unavailable
-        };
-        code.error(failure)
+        service::Error::from(failure).into()
     }
 }
 
@@ -147,7 +153,6 @@ impl From<ottla_sql_flink::Error> for ApiError {
 
 impl From<ottla_web::http::Refusal> for ApiError {
     fn from(refusal: ottla_web::http::Refusal) -> ApiError {
-        let code = [Code::Timeout, Code::TooLarge].into_iter().find(|code| code.status() == refusal.status);
-        code.unwrap_or(Code::BadRequest).error(refusal.message)
+        service::Error::from(refusal).into()
     }
 }

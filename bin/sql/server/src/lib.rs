@@ -3,16 +3,16 @@
 //! | module | job |
 //! |---|---|
 //! | `settings` | the properties file, `KSQL_*` variables, and the properties of queries |
-//! | `http` | connections, routes, and forwarding to the active server |
-//! | `logins`, `user` | passwords and ACLs, both of which the brokers check |
+//! | `http` | the routes and their answers |
 //! | `memory` | the budget that all requests and answers share |
 //! | `statements` | `/ksql`: checks a whole request, then runs it |
 //! | `streams` | push and pull queries, `PRINT`, `/inserts-stream` |
-//! | `commands` | the command topic, and the choice of the active server |
+//! | `commands` | the entries of the command topic |
 //! | `queries` | runs the persistent queries, here or on Flink |
 //! | `processing_log` | the stream of skipped and failed rows |
 //! | `store` | the local copy of the queries' state |
 //!
+//! `ottla-service` has the listener, the logins, and the choice of the active server.
 //! One thread serves all HTTP connections and never blocks. Each statement and each query blocks on a thread of its own.
 
 mod commands;
@@ -20,7 +20,6 @@ mod dead_letters;
 mod error;
 mod http;
 pub mod limits;
-mod logins;
 mod memory;
 mod metrics;
 mod processing_log;
@@ -32,11 +31,12 @@ mod settings;
 mod statements;
 pub mod store;
 mod streams;
-mod threads;
 mod topics;
-mod user;
+
+use ottla_service::{threads, user};
 
 #[doc(hidden)]
 pub use memory::{allocating, freed};
 pub use server::Server;
+#[doc(inline)]
 pub use settings::Sources;

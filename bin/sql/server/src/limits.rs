@@ -1,17 +1,21 @@
 //! The limits of the SQL server. The limits of one statement belong to the language.
 
+use ottla_service::limits::{
+    SERVER_CONNECTION_REQUESTS_MAX, SERVER_CONNECTIONS_MAX, SERVER_HEAD_BYTES_MAX, SERVER_HEAD_MAX, SERVER_IDLE_CLIENTS_MAX,
+    SERVER_IDLE_MAX, SERVER_LOGIN_AGE_MAX, SERVER_LOGINS_MAX, SERVER_STALL_MAX, SERVER_USERS_MAX, SERVER_WAIT_MAX,
+};
 use std::time::Duration;
 
 /// Open HTTP connections. The server closes further ones.
-pub const SQL_CONNECTIONS_MAX: usize = 512;
+pub const SQL_CONNECTIONS_MAX: usize = SERVER_CONNECTIONS_MAX;
 /// Open requests on one HTTP/2 connection.
-pub const SQL_CONNECTION_REQUESTS_MAX: u32 = 128;
+pub const SQL_CONNECTION_REQUESTS_MAX: u32 = SERVER_CONNECTION_REQUESTS_MAX;
 /// Bytes of a request's line and headers.
-pub const SQL_HEAD_BYTES_MAX: u32 = 16 * 1024;
+pub const SQL_HEAD_BYTES_MAX: u32 = SERVER_HEAD_BYTES_MAX;
 /// Time for the TLS handshake, and for the headers of a request.
-pub const SQL_HEAD_MAX: Duration = Duration::from_secs(30);
+pub const SQL_HEAD_MAX: Duration = SERVER_HEAD_MAX;
 /// A connection without a request closes after one to two times this time.
-pub const SQL_IDLE_MAX: Duration = Duration::from_secs(300);
+pub const SQL_IDLE_MAX: Duration = SERVER_IDLE_MAX;
 /// Bytes of a request's body, and of one row of `/inserts-stream`. More get status 413.
 pub const SQL_BODY_BYTES_MAX: usize = 1024 * 1024;
 /// Bytes of all large bodies that the server holds. Further requests wait.
@@ -29,15 +33,15 @@ pub const SQL_ANSWER_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// Requests with statements that run at once. Further ones wait.
 pub const SQL_HANDLERS_MAX: usize = 32;
 /// Logins that the server checks at once. Further ones wait.
-pub const SQL_LOGINS_MAX: usize = 4;
+pub const SQL_LOGINS_MAX: usize = SERVER_LOGINS_MAX;
 /// Time for which a request waits for a free handler, or for an active server. Then it gets status 503.
-pub const SQL_WAIT_MAX: Duration = Duration::from_secs(60);
+pub const SQL_WAIT_MAX: Duration = SERVER_WAIT_MAX;
 /// Time for which the server accepts a password without asking the brokers again.
-pub const SQL_LOGIN_AGE_MAX: Duration = Duration::from_secs(10);
+pub const SQL_LOGIN_AGE_MAX: Duration = SERVER_LOGIN_AGE_MAX;
 /// Logins that the server remembers.
-pub const SQL_USERS_MAX: usize = 64;
+pub const SQL_USERS_MAX: usize = SERVER_USERS_MAX;
 /// Unused Kafka clients that the server keeps for each user.
-pub const SQL_IDLE_CLIENTS_MAX: usize = 2;
+pub const SQL_IDLE_CLIENTS_MAX: usize = SERVER_IDLE_CLIENTS_MAX;
 /// Pull queries over tables that run at once. Further ones get status 429.
 pub const SQL_PULLS_MAX: usize = 64;
 /// Open requests to `/inserts-stream`. Further ones get status 429.
@@ -47,7 +51,7 @@ pub const SQL_PIECES_MAX: usize = 64;
 /// Bytes of such a piece. Each row begins a new one.
 pub const SQL_PIECE_BYTES_MAX: usize = 16 * 1024;
 /// A query ends when its reader takes nothing for so long.
-pub const SQL_STALL_MAX: Duration = Duration::from_secs(60);
+pub const SQL_STALL_MAX: Duration = SERVER_STALL_MAX;
 /// Streams, tables and types of one service id.
 pub const SQL_DEFINITIONS_MAX: usize = 10_000;
 /// Bytes of the name or the value of a query's property.

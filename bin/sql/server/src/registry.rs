@@ -5,11 +5,11 @@
 
 use crate::settings::{REGISTRY_URL, Settings};
 use crate::threads::lock;
-use crate::user::{PATIENCE, User};
-use ottla_client::{ClientFile, RegistryClient, RegistryFailure, Security};
+use crate::user::User;
+use ottla_client::{RegistryClient, RegistryFailure, Security};
 use ottla_core::security::Operation;
+use ottla_service::registry::{connect, topic_of};
 use ottla_sql_formats::{Error, Reference, Registry, Schema, SchemaType};
-use ottla_system::configuration::Address;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -48,12 +48,7 @@ impl SchemaRegistry {
     }
 
     fn connect_as(settings: &Settings, security: &Security) -> Result<Option<RegistryClient>, String> {
-        let Some(urls) = settings.client.get(ottla_client::REGISTRY_URL).filter(|urls| !urls.is_empty()) else { return Ok(None) };
-        let brokers: Vec<Address> = settings.bootstrap.iter().filter_map(|address| Address::parse(address).ok()).collect();
-        let client = RegistryClient::new(urls, REGISTRY_URL, &settings.client, PATIENCE)?;
-        let mut file = ClientFile::default();
-        file.security = security.clone();
-        Ok(Some(client.with_sasl_user(&file, |url| brokers.iter().any(|broker| url.has_host(&broker.host)))))
+        connect(settings, &settings.client, security, REGISTRY_URL)
     }
 
     /// Whether the server logs in at the registry with its SASL password. The registry then knows the cluster's users.
@@ -73,8 +68,7 @@ impl SchemaRegistry {
 
     /// Fails unless the user may read the topic of one of these subjects.
     fn require_one(user: &User, subjects: &[String], what: &str) -> Result<(), Error> {
-        let topics =
-            subjects.iter().map(|name| name.strip_suffix("-value").or_else(|| name.strip_suffix("-key")).unwrap_or(name));
+        let topics = subjects.iter().map(|name| topic_of(name));
         let allowed = user.allowed(Operation::Read, &Vec::from_iter(topics));
         if allowed.map_err(|failure| Error::Unavailable(failure.to_string()))?.is_empty() {
             let name = user.name.as_deref().unwrap_or_default();

@@ -16,9 +16,6 @@ use ottla_sql_engine::Command;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-pub const KEY: &[u8] = b"ottla-sql/1";
-const KEY_PREFIX: &[u8] = b"ottla-sql/";
-
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Entry {
@@ -46,21 +43,4 @@ pub struct Deployment {
     /// The user of the statement, which its entry stores.
     #[serde(skip)]
     pub author: Option<String>,
-}
-
-impl Entry {
-    pub fn to_bytes(&self) -> Vec<u8> {
-        serde_json::to_vec(self).expect("all maps of an entry have text as their keys")
-    }
-
-    /// `None` for a record that no SQL server wrote.
-    pub fn read(key: &[u8], value: &[u8]) -> Result<Option<Entry>, String> {
-        if key == KEY {
-            serde_json::from_slice(value).map(Some).map_err(|error| error.to_string())
-        } else if key.starts_with(KEY_PREFIX) {
-            Err("a newer version of Ottla wrote it, so upgrade this server".to_owned())
-        } else {
-            Ok(None)
-        }
-    }
 }

@@ -3,6 +3,7 @@
 use super::{Deployment, Entry};
 use crate::queries::Deployed;
 use crate::settings::Endpoint;
+use ottla_service::commands;
 use ottla_sql_engine::{Catalog, Command};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -42,12 +43,15 @@ pub struct Outcome {
     pub query_id: Option<String>,
 }
 
-impl Metastore {
-    pub fn new(topic_id: String) -> Metastore {
-        Metastore { topic_id, ..Metastore::default() }
+impl commands::Metastore for Metastore {
+    type Entry = Entry;
+    const KEY: &str = "ottla-sql/1";
+
+    fn takeover(term: String, url: String) -> Entry {
+        Entry::Takeover { term, url }
     }
 
-    pub fn apply(&mut self, offset: i64, entry: Entry) -> Result<(), String> {
+    fn apply(&mut self, offset: i64, entry: Entry) -> Result<(), String> {
         match entry {
             Entry::Takeover { term, url } => (self.term, self.active) = (term, Endpoint::parse(&url).ok()),
             Entry::Statement { command, user, deployment } => self.apply_statement(&command, user, deployment)?,
@@ -56,6 +60,24 @@ impl Metastore {
         }
         self.offset_end = offset.saturating_add(1);
         Ok(())
+    }
+
+    fn offset_end(&self) -> i64 {
+        self.offset_end
+    }
+
+    fn term(&self) -> &str {
+        &self.term
+    }
+
+    fn active(&self) -> Option<&Endpoint> {
+        self.active.as_ref()
+    }
+}
+
+impl Metastore {
+    pub fn new(topic_id: String) -> Metastore {
+        Metastore { topic_id, ..Metastore::default() }
     }
 
     pub fn query(&self, id: &str) -> Option<Deployed> {
@@ -97,6 +119,7 @@ impl Metastore {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use commands::Metastore as _;
 
     /// All later builds must read these records.
     const VERSION_1: [&str; 5] = [
@@ -118,8 +141,8 @@ mod tests {
     fn the_records_of_version_1_keep_their_bytes_and_their_meaning() {
         let mut metastore = Metastore::default();
         for (offset, text) in (0..).zip(VERSION_1) {
-            let entry = Entry::read(b"ottla-sql/1", text.as_bytes()).expect("readable").expect("an entry");
-            assert_eq!(entry.to_bytes(), text.as_bytes());
+            let entry = Metastore::read(b"ottla-sql/1", text.as_bytes()).expect("readable").expect("an entry");
+            assert_eq!(serde_json::to_string(&entry).expect("writable"), text);
             metastore.apply(offset, entry).expect(text);
         }
         assert_eq!(Vec::from_iter(metastore.query("CSAS_B_1").expect("it runs").start_offsets().into_values()), [7, 0]);
@@ -127,6 +150,6 @@ mod tests {
         assert_eq!(Vec::from_iter(metastore.makers.values().map(Option::as_deref)), [None, Some("ann")]);
         assert_eq!((metastore.replayed["q/id/0"], metastore.submitted.contains("q")), (3, true));
         assert_eq!(metastore.active.expect("a takeover").address.host, "::1");
-        assert!(Entry::read(b"ottla-sql/2", b"{}").is_err_and(|why| why.contains("upgrade")));
+        assert!(Metastore::read(b"ottla-sql/2", b"{}").is_err_and(|why| why.contains("upgrade")));
     }
 }

@@ -47,7 +47,8 @@ impl Gated {
     /// For a persistent query.
     pub fn for_author(service: &Arc<Service>, deployed: &Deployed) -> Arc<Gated> {
         let (own, author, deployed) = (service.clone(), deployed.deployment.author.clone(), deployed.clone());
-        let rights = move |operation, topics: &[&str]| own.queries.rights.allowed(&own, &deployed, operation, topics);
+        let claim = crate::queries::Rights::claim(&own, &deployed);
+        let rights = move |operation, topics: &[&str]| own.queries.rights.allowed(claim.as_ref(), operation, topics);
         Gated::new(service, SchemaRegistry::new(&service.settings), author, Box::new(rights))
     }
 

@@ -37,7 +37,8 @@ pub fn submit(service: &Service, writer: &CommandWriter, deployed: &Deployed) ->
     let submitted = job(service, deployed).and_then(|job| {
         let id = gateway(service)?.submit(&job)?;
         info!(service.log, "Flink runs the query"; "query" => &deployed.query.id, "job" => id);
-        service.commit(writer, &Entry::Submitted { name: name.clone() }).map(drop)
+        service.commit(writer, &Entry::Submitted { name: name.clone() })?;
+        Ok(())
     });
     note(service, deployed, submitted.as_ref().err().map(ApiError::to_string));
     submitted

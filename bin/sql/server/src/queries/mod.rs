@@ -1,6 +1,5 @@
 //! [`Queries`]: keeps one worker for each persistent query of the metastore, and knows how each query is doing.
 
-mod acl_copy;
 mod cleanup;
 mod deployed;
 pub mod flink;
@@ -9,10 +8,10 @@ mod monitor;
 mod rights;
 mod worker;
 
-pub use acl_copy::Basis;
 pub use cleanup::{delete_leftovers, delete_state};
 pub use deployed::{Deployed, is_for_flink};
 pub use monitor::{monitor, progress};
+pub use ottla_service::rights::Basis;
 pub use rights::{Rights, watch};
 
 use crate::commands::{CommandWriter, Metastore};
@@ -21,10 +20,11 @@ use crate::settings::Settings;
 use crate::store::Stores;
 use crate::threads::{Flag, lock};
 use crate::user::PATIENCE;
+use ottla_service::node::Node;
 use ottla_sql_runtime::dead_letter::Letter;
 use ottla_sql_runtime::{Phase, Replayed, Status};
 use ottla_system::datetime::now_ms;
-use slog::{Logger, warn};
+use slog::warn;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use worker::Worker;
@@ -76,12 +76,12 @@ impl Report {
 }
 
 impl Queries {
-    pub fn open(settings: &Settings, log: &Logger) -> Result<Queries, String> {
+    pub fn open(settings: &Settings, node: &Node<Metastore>) -> Result<Queries, String> {
         let folder = settings.state_folder.join(format!("service-{}", settings.service_id));
-        let stores = Stores::open(&folder, settings.state_memory_bytes, log.clone())?;
+        let stores = Stores::open(&folder, settings.state_memory_bytes, node.log.clone())?;
         Ok(Queries {
             stores,
-            rights: Rights::default(),
+            rights: Rights::new(node),
             workers: Mutex::default(),
             reports: Mutex::default(),
             closed: Flag::default(),

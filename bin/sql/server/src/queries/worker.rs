@@ -6,7 +6,8 @@ use crate::commands::{CommandWriter, Metastore};
 use crate::error::ApiError;
 use crate::processing_log::{Gated, Reporter};
 use crate::service::Service;
-use crate::threads::{self, Flag, lock};
+use crate::settings::SQL;
+use crate::threads::{Flag, lock};
 use ottla_client::Driver;
 use ottla_sql_runtime::{Counters, End, Phase, Runner, Status};
 use ottla_system::datetime::now_ms;
@@ -62,7 +63,7 @@ impl Worker {
         });
         lock(&job.report).is_confirmed = false;
         lock(&job.report).error = None;
-        Ok(Worker { job: job.clone(), thread: threads::spawn("sql-query", move || job.run())? })
+        Ok(Worker { job: job.clone(), thread: SQL.spawn("query", move || job.run())? })
     }
 
     /// Whether it runs this version of the query, in this term.

@@ -20,13 +20,13 @@ pub struct ProcessingLog {
     pub replicas: Option<i16>,
 }
 
-impl Values {
-    pub(super) fn processing_log(&self, warnings: &mut Vec<String>) -> ProcessingLog {
+impl ProcessingLog {
+    pub(super) fn read(values: &Values, warnings: &mut Vec<String>) -> ProcessingLog {
         let stream = Some(STREAM.to_owned());
         let mut log =
             ProcessingLog { stream, is_always_listed: false, creates_topic: true, includes_rows: false, replicas: None };
-        for name in self.0.keys().filter(|name| name.starts_with(PREFIX)) {
-            if let Err(why) = self.set_for_log(&mut log, name) {
+        for name in values.given.keys().filter(|name| name.starts_with(PREFIX)) {
+            if let Err(why) = log.set(values, name) {
                 warnings.push(format!("the SQL server ignores {name}: {why}"));
             }
         }
@@ -34,23 +34,23 @@ impl Values {
     }
 
     /// The names come in their order, so `stream.auto.create` comes before `stream.name`.
-    fn set_for_log(&self, log: &mut ProcessingLog, name: &str) -> Result<(), String> {
-        let (text, flag) = (self.text(name), || self.choice(name, &["false", "true"]).map(|word| word == "true"));
+    fn set(&mut self, values: &Values, name: &str) -> Result<(), String> {
+        let (text, flag) = (values.text(name), || values.choice(name, &["false", "true"]).map(|word| word == "true"));
         let is_plain =
             (1..=100).contains(&text.len()) && text.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '_');
         match &name[PREFIX.len()..] {
-            "rows.include" => log.includes_rows = flag()?,
-            "stream.auto.create" if flag()? => log.is_always_listed = true,
-            "stream.auto.create" => log.stream = None,
-            "stream.name" if is_plain => log.stream = log.stream.as_ref().map(|_| text.to_ascii_uppercase()),
+            "rows.include" => self.includes_rows = flag()?,
+            "stream.auto.create" if flag()? => self.is_always_listed = true,
+            "stream.auto.create" => self.stream = None,
+            "stream.name" if is_plain => self.stream = self.stream.as_ref().map(|_| text.to_ascii_uppercase()),
             "stream.name" => return Err("the name must have 1 to 100 letters, digits or underscores".to_owned()),
-            "topic.auto.create" => log.creates_topic = flag()?,
+            "topic.auto.create" => self.creates_topic = flag()?,
             "topic.name" => {
                 return Err("the topic is internal, so that each user reads only the entries of their topics".to_owned());
             }
             "topic.partitions" if text == "1" => {}
             "topic.partitions" => return Err("one server writes the log, to one partition".to_owned()),
-            "topic.replication.factor" => log.replicas = Some(self.number(name, -1..=i16::MAX)?),
+            "topic.replication.factor" => self.replicas = Some(values.number(name, -1..=i16::MAX)?),
             _ => return Err("the processing log has no such setting".to_owned()),
         }
         Ok(())
@@ -62,9 +62,12 @@ mod tests {
     use super::*;
 
     fn read(lines: &[(&str, &str)]) -> (ProcessingLog, Vec<String>) {
-        let values = Values(lines.iter().map(|(end, value)| (format!("{PREFIX}{end}"), (*value).to_owned())).collect());
+        let values = Values {
+            defaults: &[],
+            given: lines.iter().map(|(end, value)| (format!("{PREFIX}{end}"), (*value).to_owned())).collect(),
+        };
         let mut warnings = Vec::new();
-        (values.processing_log(&mut warnings), warnings)
+        (ProcessingLog::read(&values, &mut warnings), warnings)
     }
 
     #[test]

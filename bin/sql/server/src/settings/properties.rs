@@ -1,6 +1,6 @@
 //! The properties of queries, as the server takes them from requests and from its own settings. The engine has their table.
 
-use super::{is_of_server, sources::usual_name};
+use super::{is_of_server, usual_name};
 use crate::limits::SQL_PROPERTY_BYTES_MAX;
 use ottla_core::config::nearest_setting;
 use ottla_sql_engine::{Properties, properties as table};

@@ -29,7 +29,7 @@ impl Inserter {
     /// The brokers would refuse the record too, but only after the server has registered its schema.
     pub fn authorize(user: &User, source: &Source) -> Result<(), ApiError> {
         check_not_internal(&source.topic)?;
-        user.require(Operation::Write, [&source.topic])
+        Ok(user.require(Operation::Write, [&source.topic])?)
     }
 
     pub fn add(&mut self, insert: &Insert) -> Result<(), ApiError> {

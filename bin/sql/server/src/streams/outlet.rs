@@ -5,7 +5,8 @@
 use crate::error::{ApiError, Code};
 use crate::limits::{SQL_PIECE_BYTES_MAX, SQL_PIECES_MAX, SQL_STALL_MAX};
 use crate::memory::{self, Room};
-use crate::threads::{self, Flag};
+use crate::settings::SQL;
+use crate::threads::Flag;
 use bytes::Bytes;
 use hyper::{Response, StatusCode};
 use ottla_web::http::Body;
@@ -92,7 +93,7 @@ impl Outlet {
             let outcome = catch_unwind(AssertUnwindSafe(|| room.meter(fill)));
             outlet.end(outcome.unwrap_or_else(|_| Err(ApiError::bug())));
         };
-        threads::spawn("sql-stream", run).map_err(|error| Code::Unavailable.error(format!("A thread can't start: {error}.")))?;
+        SQL.spawn("stream", run).map_err(|error| Code::Unavailable.error(format!("A thread can't start: {error}.")))?;
         head.await.map_err(|_| ApiError::bug())?
     }
 

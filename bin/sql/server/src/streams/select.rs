@@ -47,7 +47,7 @@ pub fn push(session: &Session, text: &str, plan: &Arc<Plan>, outlet: &mut Outlet
     let outcome = Driver::default().run(&mut client, |exchange| {
         let is_due = reads_log && authorized.elapsed() >= CONFIRM_EVERY;
         if let Err(error) = if is_due { authorize().map(|()| authorized = Instant::now()) } else { session.user.confirm() } {
-            return Poll::Ready(Ok(Err(error)));
+            return Poll::Ready(Ok(Err(error.into())));
         }
         let had_warning = watched.rows.warning.is_some();
         let polled = query.poll(exchange, now_ms(), &mut watched).map_err(push_error);

@@ -1,8 +1,8 @@
 //! [`Logins`]: checks the name and password of HTTP Basic (RFC 7617) by logging in at a broker with them.
 
-use crate::error::{ApiError, Code};
-use crate::limits::{SQL_LOGIN_AGE_MAX, SQL_USERS_MAX};
-use crate::settings::Settings;
+use crate::error::{Code, Error};
+use crate::limits::{SERVER_LOGIN_AGE_MAX, SERVER_USERS_MAX};
+use crate::settings::ServerSettings;
 use crate::threads::lock;
 use crate::user::{User, is_wrong_login};
 use base64::Engine;
@@ -30,17 +30,17 @@ impl Logins {
     pub fn find(&self, header: &str) -> Option<Arc<User>> {
         let tag = hmac::sign(&self.key, header.as_bytes());
         let mut accepted = lock(&self.accepted);
-        accepted.retain(|(_, time, _)| time.elapsed() < SQL_LOGIN_AGE_MAX);
+        accepted.retain(|(_, time, _)| time.elapsed() < SERVER_LOGIN_AGE_MAX);
         accepted.iter().find(|(known, ..)| known.as_ref() == tag.as_ref()).map(|(.., user)| user.clone())
     }
 
     /// Asks the brokers.
-    pub fn check(&self, settings: &Settings, header: &str) -> Result<Arc<User>, ApiError> {
+    pub fn check(&self, settings: &ServerSettings, header: &str) -> Result<Arc<User>, Error> {
         let (name, password) = credentials(header)
             .ok_or_else(|| Code::Unauthorized.error("This server needs the name and password of a user of the cluster."))?;
         for mechanism in &settings.login_mechanisms {
             let security = security(settings, mechanism, &name, &password).map_err(|why| Code::Internal.error(why))?;
-            let user = Arc::new(User::new(Some(name.clone()), &settings.bootstrap, security));
+            let user = Arc::new(User::new(Some(name.clone()), settings.product.client_id(), &settings.bootstrap, security));
             match user.ask(|client| client.metadata(Some(&[]))) {
                 Ok(_) => return Ok(self.remember(header, user)),
                 Err(failure) if is_wrong_login(&failure) => {}
@@ -52,7 +52,7 @@ impl Logins {
 
     fn remember(&self, header: &str, user: Arc<User>) -> Arc<User> {
         let mut accepted = lock(&self.accepted);
-        if accepted.len() == SQL_USERS_MAX {
+        if accepted.len() == SERVER_USERS_MAX {
             accepted.pop_front();
         }
         accepted.push_back((hmac::sign(&self.key, header.as_bytes()), Instant::now(), user.clone()));
@@ -69,7 +69,7 @@ fn credentials(header: &str) -> Option<(String, String)> {
 }
 
 /// The server's TLS, with no part of the server's own login.
-fn security(settings: &Settings, mechanism: &str, name: &str, password: &str) -> Result<Security, String> {
+fn security(settings: &ServerSettings, mechanism: &str, name: &str, password: &str) -> Result<Security, String> {
     Security::read(&|setting| {
         let value = match setting {
             "sasl.mechanism" => Some(mechanism),
@@ -95,10 +95,10 @@ mod tests {
     #[test]
     fn the_server_forgets_the_oldest_login_and_expired_ones() {
         let logins = Logins::new().expect("entropy");
-        for number in 0..=SQL_USERS_MAX {
-            logins.remember(&number.to_string(), Arc::new(User::new(None, &[], Security::default())));
+        for number in 0..=SERVER_USERS_MAX {
+            logins.remember(&number.to_string(), Arc::new(User::new(None, String::new(), &[], Security::default())));
         }
-        lock(&logins.accepted)[0].1 -= SQL_LOGIN_AGE_MAX;
+        lock(&logins.accepted)[0].1 -= SERVER_LOGIN_AGE_MAX;
         assert_eq!(["0", "1", "2"].map(|header| logins.find(header).is_some()), [false, false, true]);
     }
 }

@@ -1,6 +1,6 @@
 //! The TLS of the listener, and of a standby's connections to the active server. Both use the `ssl.` settings, as in ksqlDB.
 
-use crate::settings::Settings;
+use crate::settings::ServerSettings;
 use ottla_system::configuration::{CLIENT_AUTH, ListenerSettings, Protocol};
 use ottla_system::tls::context::{Context, client_config, provider};
 use ottla_system::tls::stores::{key_store, trust_store};
@@ -16,7 +16,7 @@ pub struct Tls {
 
 impl Tls {
     /// Reads the stores. The error is a sentence without a full stop.
-    pub fn load(settings: &Settings) -> Result<Tls, String> {
+    pub fn load(settings: &ServerSettings) -> Result<Tls, String> {
         let stores = ListenerSettings::flat(settings.given().map(|setting| match setting {
             ("ssl.client.authentication", value) => (CLIENT_AUTH, value),
             (CLIENT_AUTH, "true") => (CLIENT_AUTH, "required"),

@@ -1,7 +1,7 @@
 //! [`CommandWriter`]: the transactional producer of the command topic, for one term of one server.
 
-use super::entry::{Entry, KEY};
-use crate::error::{ApiError, Code};
+use crate::Product;
+use crate::error::{Code, Error};
 use crate::threads::lock;
 use ottla_client::producer::{Producer, Settings, Transactional};
 use ottla_client::{Client, Committed, Committer, Draft, Failure, TopicPartition};
@@ -14,6 +14,7 @@ const TRANSACTION_TIMEOUT_MS: i32 = 60_000;
 pub struct CommandWriter {
     /// A random text that tells this writer's takeover from all others.
     pub term: String,
+    product: &'static Product,
     at: TopicPartition,
     producer: Mutex<Producer>,
     has_failed: AtomicBool,
@@ -21,11 +22,12 @@ pub struct CommandWriter {
 
 impl CommandWriter {
     /// Fences all earlier writers.
-    pub fn start(client: Client, topic: &str) -> Result<CommandWriter, Failure> {
+    pub fn start(product: &'static Product, client: Client, topic: &str) -> Result<CommandWriter, Failure> {
         let transactional = Some(Transactional { id: topic.into(), timeout_ms: TRANSACTION_TIMEOUT_MS });
         let settings = Settings { transactional, ..Settings::default() };
         Ok(CommandWriter {
             term: random_hex::<16>().map_err(Failure::Nonsense)?,
+            product,
             at: TopicPartition { topic: topic.into(), partition: 0 },
             producer: Mutex::new(Producer::start(client, settings, &[topic])?),
             has_failed: AtomicBool::new(false),
@@ -33,14 +35,14 @@ impl CommandWriter {
     }
 
     /// Commits an entry, and returns its offset.
-    pub fn write(&self, entry: &Entry) -> Result<i64, ApiError> {
+    pub(crate) fn write(&self, key: &str, entry: &[u8]) -> Result<i64, Error> {
         self.transact(|producer| {
             let offset_last = |producer: &Producer| producer.written().get(&self.at).and_then(|written| written.offset_last);
             let before = offset_last(producer);
             producer.add_now(
                 &self.at.topic,
                 Some(0),
-                &Draft { key: Some(KEY), value: Some(&entry.to_bytes()), ..Draft::default() },
+                &Draft { key: Some(key.as_bytes()), value: Some(entry), ..Draft::default() },
             )?;
             producer.flush()?;
             offset_last(producer)
@@ -65,10 +67,12 @@ impl CommandWriter {
     }
 
     /// Only a new takeover tells whether a failed transaction has committed. So each failure ends the term.
-    fn transact<T>(&self, fill: impl FnOnce(&mut Producer) -> Result<T, Failure>) -> Result<T, ApiError> {
+    fn transact<T>(&self, fill: impl FnOnce(&mut Producer) -> Result<T, Failure>) -> Result<T, Error> {
         let mut producer = lock(&self.producer);
         if self.has_failed() {
-            return Err(Code::Unavailable.error("This server is no longer active. Send the statement again."));
+            return Err(
+                Code::Unavailable.error(format!("This server is no longer active. Send the {} again.", self.product.request))
+            );
         }
         fill(&mut producer).and_then(|value| producer.commit().map(|()| value)).map_err(|failure| {
             self.give_up();

@@ -1,4 +1,4 @@
-//! [`Endpoint`]: the URL of a SQL server.
+//! [`Endpoint`]: the URL of a server.
 
 use ottla_system::configuration::Address;
 use std::fmt;

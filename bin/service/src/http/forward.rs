@@ -3,7 +3,7 @@
 use super::listener::Transport;
 use super::tls::Tls;
 use super::{Answer, AnyBody};
-use crate::error::{ApiError, Code};
+use crate::error::{Code, Error};
 use crate::settings::Endpoint;
 use http_body_util::BodyExt;
 use hyper::Request;
@@ -44,8 +44,9 @@ impl Upstream {
         Ok(Upstream { active: active.clone(), requests })
     }
 
-    pub async fn forward(mut self, head: &Parts, body: AnyBody) -> Result<Answer, ApiError> {
-        let mut request = Request::builder().method(&head.method).uri(head.uri.path());
+    pub async fn forward(mut self, head: &Parts, body: AnyBody) -> Result<Answer, Error> {
+        let target = head.uri.path_and_query().map_or("/", |target| target.as_str());
+        let mut request = Request::builder().method(&head.method).uri(target);
         for (name, value) in head.headers.iter().filter(|(name, _)| [ACCEPT, AUTHORIZATION, CONTENT_TYPE].contains(name)) {
             request = request.header(name, value);
         }

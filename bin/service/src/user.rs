@@ -5,8 +5,8 @@
 //!
 //! A broker keeps a connection open when its user is deleted, or gets another password. So long work calls [`User::confirm`].
 
-use crate::error::{ApiError, Code};
-use crate::limits::SQL_IDLE_CLIENTS_MAX;
+use crate::error::{Code, Error};
+use crate::limits::SERVER_IDLE_CLIENTS_MAX;
 use crate::threads::lock;
 use ottla_client::protocol::ErrorCode;
 use ottla_client::topics::Topic;
@@ -26,7 +26,8 @@ pub const CONFIRM_EVERY: Duration = Duration::from_secs(4);
 pub struct User {
     /// `None` for the server itself, which also acts for clients without a login.
     pub name: Option<String>,
-    bootstrap: Vec<String>,
+    client_id: String,
+    pub(crate) bootstrap: Vec<String>,
     security: Security,
     idle: Mutex<Vec<Client>>,
     /// The start of the last login that the brokers have accepted.
@@ -34,8 +35,15 @@ pub struct User {
 }
 
 impl User {
-    pub fn new(name: Option<String>, bootstrap: &[String], security: Security) -> User {
-        User { name, bootstrap: bootstrap.to_vec(), security, idle: Mutex::default(), confirmed: Mutex::new(Instant::now()) }
+    pub fn new(name: Option<String>, client_id: String, bootstrap: &[String], security: Security) -> User {
+        User {
+            name,
+            client_id,
+            bootstrap: bootstrap.to_vec(),
+            security,
+            idle: Mutex::default(),
+            confirmed: Mutex::new(Instant::now()),
+        }
     }
 
     pub fn security(&self) -> &Security {
@@ -44,7 +52,7 @@ impl User {
 
     /// Fails unless the brokers still accept the user's password. It asks them at most once in [`CONFIRM_EVERY`]. While they
     /// don't answer, it blocks, so the caller delivers nothing.
-    pub fn confirm(&self) -> Result<(), ApiError> {
+    pub fn confirm(&self) -> Result<(), Error> {
         let Some(name) = &self.name else { return Ok(()) };
         let mut confirmed = lock(&self.confirmed);
         if confirmed.elapsed() < CONFIRM_EVERY {
@@ -67,7 +75,7 @@ impl User {
     /// A new client, for long work.
     pub fn client(&self) -> Client {
         Client::new(self.bootstrap.clone(), self.security.clone(), PATIENCE)
-            .named("ottla-sql")
+            .named(&self.client_id)
             .with_request_timeout(REQUEST_TIMEOUT)
     }
 
@@ -77,7 +85,7 @@ impl User {
         let mut client = idle.unwrap_or_else(|| self.client());
         let answer = work(&mut client)?;
         let mut idle = lock(&self.idle);
-        if idle.len() < SQL_IDLE_CLIENTS_MAX {
+        if idle.len() < SERVER_IDLE_CLIENTS_MAX {
             idle.push(client);
         }
         Ok(answer)
@@ -113,7 +121,7 @@ impl User {
     }
 
     /// Fails unless the user can still log in, and may do this on all these topics.
-    pub fn require<'a>(&self, operation: Operation, topics: impl IntoIterator<Item = &'a String>) -> Result<(), ApiError> {
+    pub fn require<'a>(&self, operation: Operation, topics: impl IntoIterator<Item = &'a String>) -> Result<(), Error> {
         self.confirm()?;
         let topics: Vec<&str> = topics.into_iter().map(String::as_str).collect();
         let allowed = self.allowed(operation, &topics)?;
@@ -137,8 +145,8 @@ mod tests {
         fn nest(user: &User, depth: usize) -> Result<(), Failure> {
             user.ask(|_| depth.checked_sub(1).map_or(Ok(()), |depth| nest(user, depth)))
         }
-        let user = User::new(None, &[], Security::default());
-        nest(&user, SQL_IDLE_CLIENTS_MAX + 1).expect("no request");
-        assert_eq!(lock(&user.idle).len(), SQL_IDLE_CLIENTS_MAX);
+        let user = User::new(None, String::new(), &[], Security::default());
+        nest(&user, SERVER_IDLE_CLIENTS_MAX + 1).expect("no request");
+        assert_eq!(lock(&user.idle).len(), SERVER_IDLE_CLIENTS_MAX);
     }
 }

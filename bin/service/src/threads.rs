@@ -1,15 +1,7 @@
-//! Starts the server's threads, and lets them share data and wake each other.
+//! Lets a server's threads share data and wake each other.
 
-use crate::limits::SQL_STACK_BYTES;
-use std::io;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
-use std::thread::{Builder, JoinHandle};
 use std::time::{Duration, Instant};
-
-/// Starts a thread whose stack holds the deepest statement.
-pub fn spawn(name: &str, work: impl FnOnce() + Send + 'static) -> io::Result<JoinHandle<()>> {
-    Builder::new().name(name.to_owned()).stack_size(SQL_STACK_BYTES).spawn(work)
-}
 
 /// Locks a mutex. A panic in one request or query must not stop the others.
 pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

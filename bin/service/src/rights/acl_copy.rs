@@ -1,14 +1,13 @@
-//! [`Fallback`]: checks the authors of queries on brokers that can't be asked about another user, such as Apache Kafka's.
+//! [`Fallback`]: checks the authors of jobs on brokers that can't be asked about another user, such as Apache Kafka's.
 //!
 //! The server applies the rules of Kafka's authorizer to a copy of the ACLs, if its own user may describe the cluster. A copy
-//! shows neither `super.users` nor `allow.everyone.if.no.acl.found`. So a query stores its [`Basis`]: how the copy explained the
+//! shows neither `super.users` nor `allow.everyone.if.no.acl.found`. So a job stores its [`Basis`]: how the copy explained the
 //! author's rights when the brokers granted them.
 //!
-//! Where the copy does not allow a query, the brokers decide, if the server has a login of the author in its memory.
+//! Where the copy does not allow a job, the brokers decide, if the server has a login of the author in its memory.
 
-use super::rights::{Claim, Verdict};
+use super::{Asker, Claim, Verdict};
 use crate::error::Code;
-use crate::service::Service;
 use crate::threads::lock;
 use crate::user::User;
 use ottla_client::protocol::ErrorCode;
@@ -23,7 +22,7 @@ use std::sync::{Arc, Mutex};
 
 const REMEDY: &str = "Allow the server's own user Describe on the cluster.";
 
-/// How a copy of the ACLs and users explained the rights of a query's author. The command topic stores it.
+/// How a copy of the ACLs and users explained the rights of a job's author. The command topic stores it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Basis {
     grant: Grant,
@@ -52,9 +51,9 @@ impl Basis {
 pub struct Fallback {
     /// The newest login of each author.
     logins: Mutex<BTreeMap<String, Option<Arc<User>>>>,
-    /// For queries that have stored no basis: the one that this process has seen. `None` after a warning that there is none.
+    /// For jobs that have stored no basis: the one that this process has seen. `None` after a warning that there is none.
     seen: Mutex<BTreeMap<Claim, Option<Basis>>>,
-    /// The authors that have got a query since the last check.
+    /// The authors that have got a job since the last check.
     admitted: Mutex<BTreeSet<String>>,
 }
 
@@ -67,12 +66,13 @@ struct AclCopy {
 
 impl Fallback {
     /// The basis of a claim that the brokers have just granted, and a warning for the user.
-    pub fn admit(&self, service: &Service, user: &Arc<User>, claim: &Claim) -> Result<(Basis, Option<String>), Failure> {
-        let copy = service.own.ask(|client| AclCopy::read(service, client))?;
+    pub fn admit(&self, asker: &Asker, user: &Arc<User>, claim: &Claim) -> Result<(Basis, Option<String>), Failure> {
+        let copy = asker.own.ask(|client| AclCopy::read(asker, client))?;
         lock(&self.admitted).insert(claim.author.clone());
         lock(&self.logins).insert(claim.author.clone(), Some(user.clone()));
         let warning = format!(
-            "The server needs your login to check your rights. So after a restart or a takeover, the query pauses until you log in. {REMEDY}"
+            "The server needs your login to check your rights. So after a restart or a takeover, the {} pauses until you log in. {REMEDY}",
+            claim.job
         );
         Ok(copy.map_or((Basis::LOGIN, Some(warning)), |copy| (copy.basis(claim), None)))
     }
@@ -90,11 +90,11 @@ impl Fallback {
         lock(&self.seen).retain(|claim, _| claims.contains(claim));
     }
 
-    pub fn judge(&self, service: &Service, client: &mut Client, claims: &[Claim]) -> Result<Vec<Verdict>, Failure> {
-        let copy = AclCopy::read(service, client)?;
+    pub fn judge(&self, asker: &Asker, client: &mut Client, claims: &[Claim]) -> Result<Vec<Verdict>, Failure> {
+        let copy = AclCopy::read(asker, client)?;
         let judge = |claim: &Claim| {
             lock(&self.logins).entry(claim.author.clone()).or_default();
-            let basis = claim.basis.or_else(|| self.basis_seen(service, copy.as_ref(), claim));
+            let basis = claim.basis.or_else(|| self.basis_seen(asker, copy.as_ref(), claim));
             self.decide(copy.as_ref(), claim, basis)
         };
         Ok(claims.iter().map(judge).collect())
@@ -111,15 +111,15 @@ impl Fallback {
         }
     }
 
-    /// Without a stored basis, an author whom no ACL allows may be a super user. So the query runs.
-    fn basis_seen(&self, service: &Service, copy: Option<&AclCopy>, claim: &Claim) -> Option<Basis> {
+    /// Without a stored basis, an author whom no ACL allows may be a super user. So the job runs.
+    fn basis_seen(&self, asker: &Asker, copy: Option<&AclCopy>, claim: &Claim) -> Option<Basis> {
         let mut seen = lock(&self.seen);
         let known = seen.get(claim).copied();
         let now = || copy.map(|copy| copy.basis(claim)).filter(|basis| basis.grant == Grant::Acls);
         let basis = known.flatten().or_else(now);
         if known.is_none() && basis.is_none() {
-            warn!(service.log, "the server can check the author of an older query only while it has that user's login; \
-                repeat the statement with CREATE OR REPLACE"; "author" => &claim.author);
+            warn!(asker.log, "the server can check the author of an older {} only while it has that user's login; {}",
+                claim.job, asker.renewal; "author" => &claim.author);
         }
         seen.insert(claim.clone(), basis);
         basis
@@ -145,7 +145,7 @@ impl Fallback {
 
 impl AclCopy {
     /// `None` if the server's user may not read the ACLs.
-    fn read(service: &Service, client: &mut Client) -> Result<Option<AclCopy>, Failure> {
+    fn read(asker: &Asker, client: &mut Client) -> Result<Option<AclCopy>, Failure> {
         let kinds = [ResourceType::Topic, ResourceType::User];
         let mut acls = Acls::default();
         match client.acls(&[AclFilter::default()]) {
@@ -154,7 +154,7 @@ impl AclCopy {
             Err(failure) if failure.is(ErrorCode::ClusterAuthorizationFailed) => return Ok(None),
             Err(failure) => return Err(failure),
         }
-        let address = service.settings.bootstrap.iter().find_map(|broker| own_address(broker));
+        let address = asker.own.bootstrap.iter().find_map(|broker| own_address(broker));
         Ok(Some(AclCopy { acls, scram_users: client.users()?.into_keys().collect(), address }))
     }
 
@@ -208,7 +208,7 @@ mod tests {
     #[test]
     fn a_copy_judges_an_author_by_the_rules_that_explained_the_rights() {
         use Permission::{Allow, Deny};
-        let claim = Claim { author: "ann".into(), basis: None, rights: vec![(Operation::Read, "pay".into())] };
+        let claim = Claim { job: "query", author: "ann".into(), basis: None, rights: vec![(Operation::Read, "pay".into())] };
         let (own, other) = ((Allow, "ann", "10.0.0.1"), (Allow, "bob", "*"));
         let (deleted, lost) = (claim.verdict(true, None), claim.verdict(false, claim.rights.first()));
         for (first, grant, later, users, expected) in [
@@ -232,7 +232,7 @@ mod tests {
         let [foreign, own] = ["bob", "ann"].map(|user| copy(&[(Permission::Allow, user, "*")], &["ann"]));
         for grant in [Grant::Acls, Grant::NoAcl, Grant::Other] {
             let basis = Some(Basis { grant, is_scram: true });
-            let claim = Claim { author: "ann".into(), basis, rights: vec![(Operation::Write, "out".into())] }
+            let claim = Claim { job: "query", author: "ann".into(), basis, rights: vec![(Operation::Write, "out".into())] }
                 .to_use(Operation::Read, "pay".into());
             assert_eq!(decide(&own, &claim), Verdict::Allowed);
             for copy in [&foreign, &copy(&[], &["ann"])] {
