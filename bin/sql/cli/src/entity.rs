@@ -66,6 +66,26 @@ const QUERY: Columns = &[
     ("Lag", "/metrics/lag"),
     ("Statement", "/statementText"),
 ];
+const CONNECTORS: Columns =
+    &[("Connector", "/name"), ("Type", "/type"), ("Class", "/className"), ("State", "/state"), ("Cause", "/cause")];
+const PLUGINS: Columns = &[("Class", "/className"), ("Type", "/type"), ("Version", "/version")];
+const CONNECTOR: Columns = &[
+    ("Name", "/status/name"),
+    ("Class", "/connectorClass"),
+    ("Type", "/status/type"),
+    ("State", "/status/connector/state"),
+    ("Error", "/status/connector/trace"),
+    ("Topics", "/topics"),
+];
+const TASK: Columns = &[
+    ("Task", "/id"),
+    ("State", "/state"),
+    ("Worker", "/worker_id"),
+    ("Activity", "/activity"),
+    ("Lag", "/lag"),
+    ("Problem", "/problem"),
+    ("Error", "/trace"),
+];
 
 /// The lines for an entity, which may have control characters. An unknown entity stays JSON.
 pub fn render(entity: &Value, screen: Option<usize>) -> String {
@@ -88,6 +108,11 @@ pub fn render(entity: &Value, screen: Option<usize>) -> String {
         "source_descriptions" => each("sourceDescriptions", source),
         "queryDescription" => query(&entity["queryDescription"], screen),
         "query_descriptions" => each("queryDescriptions", query),
+        "connector_info" => format!("Created connector {}\n", text(&entity["info"]["name"])),
+        "drop_connector" => format!("Dropped connector {}\n", text(&entity["connectorName"])),
+        "connector_list" => list("connectors", CONNECTORS),
+        "connector_plugins_list" => table("plugins", items(&entity["connectorsPlugins"]), PLUGINS, screen),
+        "connector_description" => connector(entity, screen),
         _ => format!("{entity:#}\n"),
     }
 }
@@ -130,6 +155,13 @@ fn source(source: &Value, screen: Option<usize>) -> String {
 
 fn query(query: &Value, screen: Option<usize>) -> String {
     facts(query, QUERY) + &fields(query, screen) + text(&query["executionPlan"]).trim_end() + "\n"
+}
+
+fn connector(entity: &Value, screen: Option<usize>) -> String {
+    let mut parts = vec![facts(entity, CONNECTOR)];
+    parts.extend(items(&entity["status"]["tasks"]).iter().map(|task| facts(task, TASK)));
+    parts.push(table("streams or tables on its topics", items(&entity["sources"]), SOURCES, screen));
+    parts.join("\n")
 }
 
 fn fields(description: &Value, screen: Option<usize>) -> String {

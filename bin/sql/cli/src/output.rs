@@ -5,6 +5,7 @@ use crate::limits::SAMPLE_BYTES_MAX;
 use crate::table::{Style, Table};
 use ottla_client::sql::cell_text;
 use ottla_client::{printable, printable_lines};
+use ottla_sql_language::hide_secrets;
 use rustyline::DefaultEditor;
 use serde_json::{Value, json};
 use std::fs::File;
@@ -63,7 +64,7 @@ impl Output {
 
     /// Writes a statement into the copy, before its results.
     pub fn record(&self, statement: &str) -> io::Result<()> {
-        self.spool.as_ref().map_or(Ok(()), |mut file| writeln!(file, "sql> {}", printable_lines(statement)))
+        self.spool.as_ref().map_or(Ok(()), |mut file| writeln!(file, "sql> {}", printable_lines(&hide_secrets(statement))))
     }
 
     fn print(&self, lines: &str) -> io::Result<()> {

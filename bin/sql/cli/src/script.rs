@@ -4,7 +4,7 @@ use crate::directive::Directive;
 use crate::failure::Failure;
 use ottla_sql_language::ast::StatementKind;
 use ottla_sql_language::limits::SCRIPT_BYTES_MAX;
-use ottla_sql_language::{Error, Piece, Position, Variables, split};
+use ottla_sql_language::{Error, Piece, Position, Variables, hide_secrets, split};
 use ottla_system::text_file;
 use std::fs::File;
 use std::io::{self, Read};
@@ -103,7 +103,7 @@ impl Script {
     /// The error with its line and a caret.
     pub fn failure(&self, error: &Error) -> Failure {
         let file = self.file.as_ref().map(|file| format!("{file}, ")).unwrap_or_default();
-        Failure::Statement(file + &error.render(&self.text))
+        Failure::Statement(file + &error.render(&hide_secrets(&self.text)))
     }
 
     /// Adds the place in the script to the server's refusal of the statement at `start`.

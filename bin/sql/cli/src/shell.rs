@@ -9,6 +9,7 @@ use crate::script::{Script, is_exit};
 use crate::session::Session;
 use ottla_client::sql::SqlClient;
 use ottla_client::{printable, printable_lines};
+use ottla_sql_language::hide_secrets;
 use rustyline::completion::Completer;
 use rustyline::error::ReadlineError;
 use rustyline::highlight::Highlighter;
@@ -25,7 +26,7 @@ const HISTORY_FILE: &str = ".ottla_sql_history";
 const HELP: &str = "\
 End each statement with a semicolon. `ottla docs sql` has a tutorial.
 
-  SHOW TOPICS;  SHOW STREAMS;  SHOW TABLES;  SHOW QUERIES;  SHOW FUNCTIONS;
+  SHOW TOPICS;  SHOW STREAMS;  SHOW TABLES;  SHOW QUERIES;  SHOW FUNCTIONS;  SHOW CONNECTORS;
   DESCRIBE name;                          the columns of a stream or table
   SELECT * FROM name EMIT CHANGES;        live rows, until you press Ctrl-C
   SET 'auto.offset.reset' = 'earliest';   queries also read older records
@@ -72,7 +73,9 @@ pub fn run(mut session: Session) -> Result<(), Failure> {
             Err(ReadlineError::Interrupted) => continue,
             Err(error) => return Err(Failure::Statement(format!("The terminal can't be read: {error}."))),
         };
-        let _ = editor.add_history_entry(&input);
+        if hide_secrets(&input) == input {
+            let _ = editor.add_history_entry(&input);
+        }
         let _ = history.as_ref().map(|path| editor.append_history(path));
         // A second Ctrl-C for the last statement must not end this one.
         session.interrupt.take();

@@ -30,6 +30,8 @@ pub use decimal::{fit_decimal, parse_decimal, round_decimal};
 pub use double::{double_to_text, parse_double};
 pub use error::{Error, Failure, Position};
 pub use functions::{Aggregate, Callable, TableFunction};
+#[doc(hidden)]
+pub use parser::connector::hide_secrets;
 pub use parser::script::{Piece, parse, parse_with, split};
 pub use parser::variables::Variables;
 pub use parser::words::{KEYWORDS, duration_to_text, quote_name, quote_string};

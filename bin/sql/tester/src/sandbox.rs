@@ -157,6 +157,10 @@ impl Sandbox {
                 self.cluster.append(Stored { topic, timestamp, key: record.key, value: record.value, ..Stored::default() })
             }
             Planned::Nothing(_) | Planned::Explain(_) => Ok(()),
+            Planned::Other if matches!(statement.kind, StatementKind::Connector(_)) => {
+                let error = Error::at(statement.position, "A test has no connectors.");
+                Err(error.with_hint("Remove the statement, and give the test the connector's records.").unsupported().into())
+            }
             Planned::Push(_) | Planned::Pull(_) | Planned::Other => {
                 let error = Error::at(statement.position, "A test can't run this statement.");
                 Err(error

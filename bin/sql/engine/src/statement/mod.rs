@@ -100,6 +100,7 @@ impl Planner<'_, '_> {
             | StatementKind::Define { .. }
             | StatementKind::Undefine(_)
             | StatementKind::RunScript(_)
+            | StatementKind::Connector(_)
             | StatementKind::Assert(_) => Ok(Planned::Other),
         }
     }

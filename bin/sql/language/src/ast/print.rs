@@ -100,7 +100,30 @@ impl Display for StatementKind {
             Self::Undefine(name) => write!(f, "UNDEFINE {name}"),
             Self::RunScript(path) => write!(f, "RUN SCRIPT {}", quote_string(path)),
             Self::Assert(assertion) => write!(f, "ASSERT {assertion}"),
+            Self::Connector(statement) => statement.fmt(f),
         }
+    }
+}
+
+impl Display for ConnectorStatement {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Create { kind, name, if_not_exists, settings } => {
+                let pairs = settings.iter().map(|(name, value)| format!("{} = {}", quote_string(name), quote_string(value)));
+                let (start, end) = (format!("CREATE {kind} CONNECTOR"), format!("WITH ({})", listed(pairs)));
+                words(f, &[Some(start), flag(*if_not_exists, "IF NOT EXISTS"), named(name), Some(end)])
+            }
+            Self::Drop { name, if_exists } => words(f, &[part("DROP CONNECTOR"), flag(*if_exists, "IF EXISTS"), named(name)]),
+            Self::Describe(name) => write!(f, "DESCRIBE CONNECTOR {}", quote_name(name)),
+            Self::List(kind) => words(f, &[part("SHOW"), kind.and_then(part), part("CONNECTORS")]),
+            Self::Plugins => f.write_str("SHOW CONNECTOR PLUGINS"),
+        }
+    }
+}
+
+impl Display for ConnectorKind {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        f.write_str(if *self == Self::Source { "SOURCE" } else { "SINK" })
     }
 }
 

@@ -99,6 +99,32 @@ pub enum StatementKind {
     /// `RUN SCRIPT 'path'`
     RunScript(String),
     Assert(Assertion),
+    #[doc(hidden)]
+    Connector(ConnectorStatement),
+}
+
+/// A statement for a worker of Kafka Connect.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq)]
+pub enum ConnectorStatement {
+    /// `CREATE SOURCE|SINK CONNECTOR [IF NOT EXISTS] name WITH (settings)`. Settings keep their case, and may have passwords.
+    Create { kind: ConnectorKind, name: Name, if_not_exists: bool, settings: Vec<(Name, String)> },
+    /// `DROP CONNECTOR [IF EXISTS] name`
+    Drop { name: Name, if_exists: bool },
+    /// `DESCRIBE CONNECTOR name`
+    Describe(Name),
+    /// `SHOW|LIST [SOURCE|SINK] CONNECTORS`
+    List(Option<ConnectorKind>),
+    /// `SHOW|LIST CONNECTOR PLUGINS`
+    Plugins,
+}
+
+/// `SOURCE` or `SINK`, which `Display` prints.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ConnectorKind {
+    Source,
+    Sink,
 }
 
 /// `STREAM` or `TABLE`, which `Display` prints.

@@ -1,5 +1,6 @@
 //! The parser: recursive descent without backtracking. It remembers the words that it tried at a token, and offers them in the hint.
 
+pub mod connector;
 mod expression;
 mod lexer;
 mod primary;

@@ -4,12 +4,9 @@ use super::lexer::Kind;
 use super::{Parser, Rule, check_unique};
 use crate::Error;
 use crate::ast::{
-    Assertion, ColumnDefinition, CreateAs, CreateSource, InsertInto, Listing, Name, Print, Property, RowValues, SourceKind,
-    Statement, StatementKind,
+    Assertion, ColumnDefinition, ConnectorStatement, CreateAs, CreateSource, InsertInto, Listing, Name, Print, Property,
+    RowValues, SourceKind, Statement, StatementKind,
 };
-
-const CONNECTOR_STATEMENTS: [&str; 5] =
-    ["CREATE SOURCE CONNECTOR", "CREATE SINK CONNECTOR", "CREATE CONNECTOR", "DROP CONNECTOR", "DESCRIBE CONNECTOR"];
 
 impl<'a> Parser<'a> {
     pub(super) fn whole_statement(&mut self) -> Result<Statement, Error> {
@@ -21,7 +18,6 @@ impl<'a> Parser<'a> {
     }
 
     fn statement(&mut self) -> Result<Statement, Error> {
-        self.refuse_connectors(&CONNECTOR_STATEMENTS)?;
         let first = self.peek();
         let rule = self.choose::<Rule<'a, StatementKind>>(&[
             ("SELECT", |parser| parser.select().map(StatementKind::Query)),
@@ -49,18 +45,14 @@ impl<'a> Parser<'a> {
         Ok(Statement { kind, position: first.position, text })
     }
 
-    fn refuse_connectors(&self, phrases: &[&str]) -> Result<(), Error> {
-        if !phrases.iter().any(|words| self.sees(words)) {
-            return Ok(());
-        }
-        Err(self.error("Ottla does not support connectors in SQL.").with_hint("Use the REST API of Kafka Connect.").unsupported())
-    }
-
     fn source_kind(&mut self) -> Result<SourceKind, Error> {
         self.choose(&[("STREAM", SourceKind::Stream), ("TABLE", SourceKind::Table)])
     }
 
     fn create(&mut self) -> Result<StatementKind, Error> {
+        if let Some(statement) = self.create_connector()? {
+            return Ok(StatementKind::Connector(statement));
+        }
         if self.eat("TYPE") {
             let (if_not_exists, name) = (self.eat("IF NOT EXISTS"), self.name()?);
             self.expect("AS")?;
@@ -155,6 +147,10 @@ impl<'a> Parser<'a> {
     }
 
     fn drop(&mut self) -> Result<StatementKind, Error> {
+        if self.eat("CONNECTOR") {
+            let (if_exists, name) = (self.eat("IF EXISTS"), self.name()?);
+            return Ok(StatementKind::Connector(ConnectorStatement::Drop { name, if_exists }));
+        }
         if self.eat("TYPE") {
             return Ok(StatementKind::DropType { if_exists: self.eat("IF EXISTS"), name: self.name()? });
         }
@@ -163,11 +159,18 @@ impl<'a> Parser<'a> {
     }
 
     fn show(&mut self) -> Result<StatementKind, Error> {
-        self.refuse_connectors(&["CONNECTORS", "SOURCE CONNECTORS", "SINK CONNECTORS", "CONNECTOR PLUGINS"])?;
+        if let Some(statement) = self.show_connectors() {
+            return Ok(StatementKind::Connector(statement));
+        }
         Ok(StatementKind::Show { listing: self.choose(&Listing::WORDS)?, extended: self.eat("EXTENDED") })
     }
 
     fn describe(&mut self) -> Result<StatementKind, Error> {
+        // A stream may be called CONNECTOR.
+        let has_name = matches!(self.ahead(1).kind, Kind::Word | Kind::QuotedName) && !self.ahead(1).is("EXTENDED");
+        if has_name && self.skip("CONNECTOR") {
+            return Ok(StatementKind::Connector(ConnectorStatement::Describe(self.name()?)));
+        }
         if self.eat("FUNCTION") {
             return self.name().map(StatementKind::DescribeFunction);
         }

@@ -44,6 +44,14 @@ pub fn all(session: &Session, kind: SourceKind, detail: Detail) -> Result<Value,
     Ok(json!({ "@type": "source_descriptions", "sourceDescriptions": all? }))
 }
 
+/// The streams and tables on these topics.
+pub fn of_topics(session: &Session, topics: &[Value]) -> Result<Value, ApiError> {
+    let visibility = Visibility::of(&session.service, &session.user)?;
+    let all = visibility.sources(SourceKind::Stream).chain(visibility.sources(SourceKind::Table));
+    let chosen = all.filter(|source| topics.iter().any(|topic| *topic == source.topic));
+    chosen.map(|source| describe(session, &visibility, source, Detail::Short)).collect()
+}
+
 pub fn function(name: &Name) -> Result<Value, ApiError> {
     let function = functions::find(name).ok_or_else(|| {
         let error = name.error(format!("There is no function {name}."));

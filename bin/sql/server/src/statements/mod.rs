@@ -5,6 +5,7 @@
 
 mod assertion;
 mod change;
+mod connectors;
 mod deployment;
 mod describe;
 mod explain;
@@ -30,7 +31,7 @@ use bytes::Bytes;
 use facts::ClusterFacts;
 use ottla_sql_engine::{Catalog, Planned};
 use ottla_sql_language::Error;
-use ottla_sql_language::ast::{Assertion, Statement, StatementKind};
+use ottla_sql_language::ast::{Assertion, ConnectorStatement, Statement, StatementKind};
 use serde_json::{Value, json};
 
 /// Returns ksqlDB's *entities*: one answer for each statement that has one, as JSON text.
@@ -40,6 +41,7 @@ pub fn execute(mut session: Session, statements: &[Statement], room: &Room) -> R
         catalog: session.service.metastore().catalog.clone(),
         facts: session.facts(),
         session: session.clone(),
+        connectors: connectors::Trial::default(),
         has_change: false,
     };
     statements.iter().try_for_each(|statement| trial.check(statement).map_err(|error| locate(error, statement)))?;
@@ -94,6 +96,9 @@ fn has_effect(statement: &Statement) -> bool {
             | StatementKind::Describe { .. }
             | StatementKind::DescribeAll { .. }
             | StatementKind::DescribeFunction(_)
+            | StatementKind::Connector(
+                ConnectorStatement::Describe(_) | ConnectorStatement::List(_) | ConnectorStatement::Plugins
+            )
             | StatementKind::Explain(_)
             | StatementKind::ExplainQuery(_)
             | StatementKind::Assert(_)
@@ -108,6 +113,7 @@ struct DryRun {
     session: Session,
     catalog: Catalog,
     facts: ClusterFacts,
+    connectors: connectors::Trial,
     has_change: bool,
 }
 
@@ -135,7 +141,7 @@ impl DryRun {
     }
 
     #[expect(clippy::wildcard_enum_match_arm, reason = "the planner checks all other statements")]
-    fn check_kind(&self, kind: &StatementKind) -> Result<(), ApiError> {
+    fn check_kind(&mut self, kind: &StatementKind) -> Result<(), ApiError> {
         match kind {
             StatementKind::Query(_) | StatementKind::Print(_) => {
                 Err(Code::WrongEndpoint.error("Send SELECT and PRINT to /query or /query-stream, not to /ksql."))
@@ -148,6 +154,7 @@ impl DryRun {
             }
             StatementKind::Describe { name, .. } => Ok(self.catalog.find_source(name).map(drop)?),
             StatementKind::DescribeFunction(name) => describe::function(name).map(drop),
+            StatementKind::Connector(statement) => self.connectors.check(&self.session, statement),
             _ => Ok(()),
         }
     }
@@ -174,6 +181,7 @@ fn run(
         (StatementKind::Describe { name, extended }, _) => describe::one(session, name, (*extended).into())?,
         (StatementKind::DescribeAll { kind, extended }, _) => describe::all(session, *kind, (*extended).into())?,
         (StatementKind::DescribeFunction(name), _) => describe::function(name)?,
+        (StatementKind::Connector(statement), _) => connectors::run(session, statement)?,
         (StatementKind::Assert(assertion), _) => memory::settle().and_then(|()| assertion::check(session, assertion))?,
         _ => return run_planned(session, writer, inserter, statement),
     }))

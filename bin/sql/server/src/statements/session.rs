@@ -11,7 +11,7 @@ use crate::user::User;
 use ottla_sql_engine::{Catalog, Planned, Properties};
 use ottla_sql_language::ast::{Statement, StatementKind};
 use ottla_sql_language::limits::SCRIPT_BYTES_MAX;
-use ottla_sql_language::{Variables, split};
+use ottla_sql_language::{Variables, hide_secrets, split};
 use serde_json::Value;
 use std::sync::Arc;
 use std::time::Instant;
@@ -54,13 +54,17 @@ impl Session {
         let text = text.ok_or_else(|| Code::BadRequest.error("The body needs the statement as text in \"ksql\" or \"sql\"."))?;
         let (mut statements, mut variables, mut bytes) = (Vec::new(), self.variables.clone(), 0);
         for piece in split(text) {
-            let statement = piece.parse(&mut variables).map_err(|error| ApiError::from(error).in_statement(piece.text))?;
+            let mut statement =
+                piece.parse(&mut variables).map_err(|error| ApiError::from(error).in_statement(&hide_secrets(piece.text)))?;
             memory::check()?;
             bytes += statement.text.len();
             if statements.len() == SQL_STATEMENTS_MAX || bytes > SCRIPT_BYTES_MAX {
                 return Err(Code::TooLarge.error(format!(
                     "A request may have {SQL_STATEMENTS_MAX} statements, and {SCRIPT_BYTES_MAX} bytes with the values of its variables."
                 )));
+            }
+            if matches!(statement.kind, StatementKind::Connector(_)) {
+                statement.text = hide_secrets(&statement.text);
             }
             statements.push(statement);
         }
