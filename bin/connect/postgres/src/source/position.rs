@@ -1,0 +1,134 @@
+//! [`Position`]: what the source commits with its records.
+
+use super::lsn::Lsn;
+use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
+use std::collections::BTreeMap;
+
+const VERSION: u32 = 1;
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Position {
+    version: u32,
+    /// All transactions whose commit is before it are done.
+    pub lsn: Lsn,
+    /// The newest transaction with a change. Unless it commits before `lsn`, only some of its changes are done.
+    pub transaction: Option<Transaction>,
+    /// Where the stream began. Between it, or `transaction`, and `lsn`, the log has no change.
+    start: Lsn,
+    /// The newest snapshot from which rows were copied.
+    pub snapshot: Lsn,
+    pub history: Option<History>,
+    /// The transaction that has last changed the publication's own options.
+    pub publication: Option<u32>,
+    /// The settings that have chosen `tables`. `None` until the first look at the catalog.
+    pub selection: Option<String>,
+    /// The tables whose changes are written, by their oids.
+    pub tables: BTreeMap<u32, Progress>,
+}
+
+/// The log to which the LSNs belong.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct History {
+    pub system: String,
+    pub timeline: u32,
+    pub database: String,
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(super) struct Transaction {
+    pub commit: Lsn,
+    /// Tells it from another transaction at the same LSN, in a database that was put back.
+    pub time_us: i64,
+    /// The number of its changes that are done, counted before any filter.
+    pub changes: u64,
+}
+
+/// How far one table is.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Progress {
+    pub schema: String,
+    pub name: String,
+    /// The columns of its last known key, for a time when the catalog no longer has them.
+    pub key: Vec<String>,
+    /// The oid of what publishes it. A table that leaves the publication and returns gets another.
+    pub membership: Option<u32>,
+    /// Its last known file node.
+    pub file: u32,
+    /// Its first snapshot, which has all changes that commit before. Zero without one.
+    pub since: Lsn,
+    /// Present until its copy is complete.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub copy: Option<Bookmark>,
+    /// By this LSN, it was dropped or renamed away. Its earlier changes are still to come.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub until: Option<Lsn>,
+}
+
+/// The place of a copy.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Bookmark {
+    /// The oid of the index that orders the rows. `after` means nothing in another order.
+    pub index: u32,
+    /// The key of the last row that is done, or empty.
+    pub after: Vec<String>,
+}
+
+impl Position {
+    pub fn new() -> Position {
+        Position { version: VERSION, ..Position::default() }
+    }
+
+    pub fn of(stored: &Json) -> Result<Position, String> {
+        if stored["version"] != VERSION {
+            return Err("the offset is not one that this version of Ottla writes. Use a newer worker, or reset it".into());
+        }
+        Position::deserialize(stored).map_err(|error| format!("the offset can't be read: {error}. Correct it, or reset it"))
+    }
+
+    /// A user sends either a whole position, or only an LSN. The second accepts the database as it is, with any gap.
+    pub fn altered(stored: Option<&Json>, offset: &Json) -> Result<Position, String> {
+        if offset.get("version").is_some() {
+            return Position::of(offset);
+        }
+        let lsn = offset["lsn"].as_u64().map(Lsn).or_else(|| offset["lsn"].as_str()?.parse().ok());
+        let Some(lsn) = lsn.filter(|_| offset.as_object().is_some_and(|fields| fields.len() == 1)) else {
+            return Err(r#"send an offset as this worker shows it, or only an LSN, as in {"lsn": "0/16B3748"}"#.into());
+        };
+        let mut position = stored.map_or(Ok(Position::new()), Position::of)?;
+        for table in position.tables.values_mut() {
+            (table.since, table.membership) = (table.since.min(lsn), None);
+        }
+        let unfinished = position.transaction.filter(|last| lsn == position.lsn && lsn <= last.commit);
+        position.begin_at(lsn);
+        Ok(Position { transaction: unfinished, snapshot: Lsn(0), history: None, publication: None, ..position })
+    }
+
+    pub fn begin_at(&mut self, lsn: Lsn) {
+        (self.lsn, self.start, self.transaction) = (lsn, lsn, None);
+    }
+
+    /// From here to `lsn`, the position knows what the log has. A database that was put back has something else.
+    pub fn known_since(&self) -> Lsn {
+        self.transaction.map_or(self.start, |last| last.commit).min(self.lsn)
+    }
+
+    /// The end of the log that the position depends on.
+    pub fn reach(&self) -> Lsn {
+        let after_commit = self.transaction.map_or(0, |transaction| transaction.commit.0.saturating_add(1));
+        self.lsn.max(self.snapshot).max(Lsn(after_commit))
+    }
+
+    /// The tables that wait for their copy.
+    pub fn uncopied(&self) -> impl Iterator<Item = u32> {
+        self.tables.iter().filter(|(_, table)| table.copy.is_some()).map(|(oid, _)| *oid)
+    }
+
+    /// Passes the log that all copies already have. A slot that is older than its publication can't decode that log.
+    pub fn pass_copied_log(&mut self) {
+        if let Some(since) = self.tables.values().map(|table| table.since).min().filter(|since| *since > self.lsn) {
+            self.begin_at(since);
+        }
+    }
+}

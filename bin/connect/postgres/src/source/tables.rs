@@ -1,0 +1,165 @@
+//! Keeps the publication and the position's tables in step with the tables that the settings choose.
+
+use super::catalog::{self, Listed, Publication, Table, TableId};
+use super::options::{Options, Publishing};
+use super::position::{Bookmark, Position, Progress};
+use super::slot::DUPLICATE;
+use super::{COPY_MISSES_DELETES, Database, check};
+use crate::limits::TABLES_MAX;
+use crate::quote_identifier;
+use ottla_connect_runtime::{Error, Findings, Result};
+use std::collections::BTreeSet;
+
+/// The codes when a table or a column has just been dropped or renamed.
+pub(super) const VANISHED: [&str; 3] = ["42P01", "42703", "3F000"];
+
+/// One look at the catalog.
+pub(super) struct Survey {
+    pub publication: Option<Publication>,
+    /// Whether the changes of a partition have the name of its root.
+    pub via_root: bool,
+    /// The chosen tables under whose names changes come, in the order of their oids.
+    pub tables: Vec<Table>,
+    /// The chosen tables whose changes come only under names that are not chosen.
+    pub silent: Vec<TableId>,
+    /// The names of all chosen tables.
+    pub names: Vec<String>,
+}
+
+impl Survey {
+    pub async fn take(database: &mut Database) -> Result<Survey> {
+        let publication = catalog::publication(database).await?;
+        let via_root = publication.as_ref().map_or(database.options.via_root, |publication| publication.via_root);
+        let mut chosen = Vec::new();
+        for table in catalog::list(&mut database.session).await? {
+            if database.options.chooses(&table.id.schema, &table.id.name)? {
+                chosen.push(table);
+            }
+        }
+        let names = chosen.iter().map(|table| table.id.to_string()).collect();
+        let has_changes = |table: &Listed| if via_root { table.root == table.id.oid } else { !table.is_partitioned };
+        let (named, others): (Vec<_>, Vec<_>) = chosen.into_iter().partition(has_changes);
+        if named.len() > TABLES_MAX {
+            return Err(Error::Fatal(format!("More than {TABLES_MAX} tables are chosen. Divide them among several connectors.")));
+        }
+        let roots = BTreeSet::from_iter(named.iter().map(|table| table.root));
+        let silent = others.into_iter().filter(|table| !roots.contains(&table.root)).map(|table| table.id).collect();
+        let tables = catalog::tables(database, &Vec::from_iter(named.iter().map(|table| table.id.oid))).await?;
+        Ok(Survey { publication, via_root, tables, silent, names })
+    }
+
+    fn table(&self, oid: u32) -> Option<&Table> {
+        self.tables.binary_search_by_key(&oid, |table| table.id.oid).ok().map(|index| &self.tables[index])
+    }
+
+    /// The statement that publishes these tables. It removes none, because other readers may share the publication.
+    pub fn publish_statement(&self, options: &Options, tables: &[&Table]) -> String {
+        let name = quote_identifier(&options.publication);
+        let tables = Vec::from_iter(tables.iter().map(|table| format!("ONLY {}", table.id.quoted()))).join(", ");
+        let with = if self.via_root { " WITH (publish_via_partition_root = true)" } else { "" };
+        match self.publication {
+            Some(_) => format!("ALTER PUBLICATION {name} ADD TABLE {tables};"),
+            None if options.publishing == Publishing::AllTables => format!("CREATE PUBLICATION {name} FOR ALL TABLES{with};"),
+            None => format!("CREATE PUBLICATION {name} FOR TABLE {tables}{with};"),
+        }
+    }
+}
+
+/// Publishes those of these tables that are not yet published.
+pub(super) async fn publish(database: &mut Database, survey: &Survey, mut tables: Vec<&Table>) -> Result<()> {
+    tables.retain(|table| table.membership.is_none());
+    if tables.is_empty() {
+        return Ok(());
+    }
+    let statement = survey.publish_statement(&database.options, &tables);
+    match database.session.try_query(&statement).await? {
+        Ok(_) => database.io.info(&format!("ran {statement}")),
+        // 23505 is the same race as a duplicate, lost by less.
+        Err(error) if [DUPLICATE, "23505"].iter().chain(&VANISHED).any(|code| *code == error.code) => {
+            return Err(Error::Outage(error.to_string()));
+        }
+        Err(error) => return Err(error.into()),
+    }
+    Ok(())
+}
+
+/// Fails if the publication may have left out changes. Then takes up new tables, and lets go of old ones.
+///
+/// `copies` says whether a table is copied if new settings choose it. One that appears under the same settings always is, because
+/// its first rows were written before it was published.
+pub(super) async fn reconcile(database: &mut Database, position: &mut Position, copies: bool) -> Result<()> {
+    let survey = Survey::take(database).await?;
+    verify(database, &survey, position)?;
+    release(database, &survey, position).await?;
+    let selection = Some(database.options.selection());
+    let copies = copies || position.selection == selection;
+    position.selection = selection;
+    admit(database, &survey, position, copies).await
+}
+
+fn verify(database: &Database, survey: &Survey, position: &mut Position) -> Result<()> {
+    let name = &database.options.publication;
+    let Some(publication) = &survey.publication else { return Err(database.gap(&format!("the publication {name} is missing"))) };
+    if *position.publication.get_or_insert(publication.version) != publication.version {
+        return Err(database.gap(&format!("the publication {name} is a new one, or its options or its owner have changed")));
+    }
+    for table in &survey.tables {
+        let Some(known) = position.tables.get_mut(&table.id.oid) else { continue };
+        known.membership = known.membership.or(table.membership);
+        if table.membership.is_none() || known.membership != table.membership || table.unlogged.is_some() {
+            return Err(database.gap(&format!("the table {} has left the publication {name}, or was published anew", table.id)));
+        }
+        if std::mem::replace(&mut known.file, table.file) != table.file {
+            database.io.warn(&format!(
+                "The table {} was rewritten. If ALTER TABLE has changed its values or made it unlogged for a time, \
+                 copy it again: remove it from table.include.list, and add it back.",
+                table.id
+            ));
+        }
+        (known.schema, known.name, known.until) = (table.id.schema.clone(), table.id.name.clone(), None);
+    }
+    Ok(())
+}
+
+async fn release(database: &mut Database, survey: &Survey, position: &mut Position) -> Result<()> {
+    let mut released = Vec::new();
+    for (oid, known) in position.tables.iter_mut().filter(|(oid, _)| survey.table(**oid).is_none()) {
+        let is_wanted = known.copy.is_none() && database.options.chooses(&known.schema, &known.name)?;
+        if !is_wanted || known.until.is_some_and(|until| until <= position.lsn) {
+            released.push(*oid);
+        } else if known.until.is_none() {
+            known.until = Some(catalog::log_end(&mut database.session).await?);
+        }
+    }
+    released.into_iter().for_each(|oid| forget(database, position, oid));
+    Ok(())
+}
+
+/// From now on, the table's changes are dropped. If it is chosen again, it counts as new.
+pub(super) fn forget(database: &Database, position: &mut Position, oid: u32) {
+    if let Some(Progress { schema, name, .. }) = position.tables.remove(&oid) {
+        database.io.warn(&format!("The table {schema}.{name} was dropped, renamed or left out. {COPY_MISSES_DELETES}."));
+    }
+}
+
+/// A new table that is not fit waits with a warning, and the others go on. Its copy will have the rows of that time.
+async fn admit(database: &mut Database, survey: &Survey, position: &mut Position, copies: bool) -> Result<()> {
+    let (known, new): (Vec<_>, Vec<_>) = survey.tables.iter().partition(|table| position.tables.contains_key(&table.id.oid));
+    let mut topics = known.iter().map(|table| database.options.topic(&table.id.schema, &table.id.name)).collect();
+    for table in new {
+        let mut findings = Findings { topics, ..Findings::default() };
+        let key = check::table(database, survey, table, copies, &mut findings).await?;
+        let verdict = check::conclude(&database.io, &findings);
+        topics = findings.topics;
+        if let Err(problems) = verdict {
+            database.io.warn(&format!("The table {} is not read yet. {problems}", table.id));
+            continue;
+        }
+        publish(database, survey, vec![table]).await?;
+        let TableId { oid, schema, name } = table.id.clone();
+        let membership = catalog::tables(database, &[oid]).await?.pop().and_then(|table| table.membership);
+        let copy = copies.then(Bookmark::default);
+        position.tables.insert(oid, Progress { schema, name, key, membership, file: table.file, copy, ..Progress::default() });
+    }
+    Ok(())
+}
