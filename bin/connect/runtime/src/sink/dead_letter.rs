@@ -1,0 +1,57 @@
+//! A dead letter: the bytes of a bad record, and then Connect's headers about it. All go to partition 0, so they stay in order.
+
+use super::inputs::Original;
+use crate::bad_record::Fault;
+use crate::options::DeadLetters;
+use crate::partitions::describe;
+use crate::pipeline::RawRecord;
+use crate::{Access, Io, Result};
+use ottla_client_core::{Found, TopicPartition};
+
+const PREFIX: &str = "__connect.errors.";
+
+impl DeadLetters {
+    pub(super) fn partition(&self) -> TopicPartition {
+        TopicPartition::new(&self.topic.as_str().into(), 0)
+    }
+
+    /// Creates the topic if it is missing, and returns its id.
+    pub(super) async fn open(&self, io: &Io) -> Result<String> {
+        io.check_right(&self.topic, Access::Write).await?;
+        io.ensure_topic(&self.topic, &self.shape).await?;
+        Ok(describe(io, vec![self.partition().topic]).await?[self.topic.as_str()].id.to_string())
+    }
+}
+
+/// The letter gets the present time, so that retention does not take that of an old record at once.
+pub(super) fn wrap(io: &Io, original: &Original, fault: &Fault) -> RawRecord {
+    let context = [
+        ("topic", original.at.topic.to_string()),
+        ("partition", original.at.partition.to_string()),
+        ("offset", original.offset.to_string()),
+        ("connector.name", io.names().connector.clone()),
+        ("task.id", "0".to_owned()),
+        ("stage", fault.stage.to_owned()),
+        ("class.name", fault.class.to_owned()),
+        ("exception.class.name", "org.apache.kafka.connect.errors.DataException".to_owned()),
+        ("exception.message", fault.reason.clone()),
+        ("timestamp", original.raw.timestamp.to_string()),
+    ];
+    let mut letter = RawRecord { timestamp: io.now_ms(), ..original.raw.clone() };
+    letter.headers.extend(context.map(|(name, value)| ([PREFIX, name].concat().into_bytes(), Some(value.into_bytes()))));
+    letter
+}
+
+/// `None` if the record is no dead letter of this connector.
+pub(super) fn unwrap(io: &Io, found: &Found<'_>) -> Option<Original> {
+    let is_named = |header: &[u8], name: &str| header.strip_prefix(PREFIX.as_bytes()) == Some(name.as_bytes());
+    let mut raw = RawRecord::of(found);
+    // The original may itself be a dead letter of another connector.
+    let first = raw.headers.iter().rposition(|(header, _)| is_named(header, "topic"))?;
+    let context = raw.headers.split_off(first);
+    let get = |name| str::from_utf8(context.iter().find(|(header, _)| is_named(header, name))?.1.as_deref()?).ok();
+    raw.timestamp = get("timestamp").and_then(|text| text.parse().ok()).unwrap_or(raw.timestamp);
+    let at = TopicPartition::new(&get("topic")?.into(), get("partition")?.parse().ok()?);
+    let offset = get("offset")?.parse().ok().filter(|offset| *offset >= 0)?;
+    (get("connector.name")? == io.names().connector).then_some(Original { at, offset, raw })
+}

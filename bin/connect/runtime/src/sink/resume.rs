@@ -1,0 +1,149 @@
+//! Finds the position at which a sink goes on, and fails if the target and the topics don't fit together.
+
+use super::Keeping;
+use super::checkpoint::{Checkpoint, Place, REPLAY_KEY, State, key_of, partition_of};
+use crate::limits::PARTITIONS_MAX;
+use crate::offset_store::OffsetStore;
+use crate::options::SinkJob;
+use crate::partitions::{Topics, all_of, bound, bounds, scan};
+use crate::pipeline::RawRecord;
+use crate::{Error, Io, Result};
+use ottla_client_core::offsets::{EARLIEST, LATEST};
+use ottla_client_core::{Flow, TopicPartition};
+
+/// An error whose remedy is to fill the target again.
+pub(super) fn misfit(io: &Io, why: &str) -> Error {
+    let name = &io.names().connector;
+    Error::Fatal(format!(
+        "{why}; to fill the target again, empty it and run `ottla connect reset {name}`, or stop the connector and choose its \
+         position with `ottla connect offsets {name} --set FILE`"
+    ))
+}
+
+pub(super) struct Resume<'a> {
+    pub(super) io: &'a Io,
+    pub(super) job: &'a SinkJob,
+    pub(super) state: &'a State,
+    pub(super) topics: &'a Topics,
+}
+
+impl Resume<'_> {
+    /// The result has a place for each partition of the topics.
+    pub(super) async fn position(&self, in_target: Option<&str>, store: &mut OffsetStore) -> Result<Checkpoint> {
+        let mut position = self.choose(in_target)?;
+        self.state.apply_edits(&mut position);
+        let generation = position.generation.max(self.state.done.as_ref().map_or(0, |done| done.generation));
+        position.generation = generation.saturating_add(self.state.is_edited().into());
+        for (key, place) in &mut position.places {
+            if let Some(at) = partition_of(key) {
+                self.check_place(&at, place).await?;
+            }
+        }
+        let is_new = self.state.done.is_none() && in_target.is_none() && !self.state.is_reset;
+        self.add_places(&mut position, is_new, store).await?;
+        Ok(position)
+    }
+
+    fn choose(&self, in_target: Option<&str>) -> Result<Checkpoint> {
+        let (state, done) = (self.state, self.state.done.clone().unwrap_or_default());
+        let may_lack = state.done.is_none() || self.job.connector.keeping() == Keeping::Nowhere;
+        match in_target.map(Checkpoint::parse) {
+            // A target that stores its checkpoint first does not know that the records have followed.
+            Some(Some(found)) if (found.round, found.step) == (done.round, done.step) => Ok(done),
+            Some(Some(found)) if found.round <= state.round => Ok(found),
+            Some(Some(found)) if found.letters <= state.letters || state.is_edited() => Ok(doubt(found, &done)),
+            Some(Some(_)) => {
+                Err(misfit(self.io, "the target has passed dead letters that the cluster lacks, as after a restore"))
+            }
+            None if may_lack => Ok(done),
+            None | Some(None) if state.is_edited() => Ok(done),
+            None => Err(misfit(self.io, "the target has lost the connector's offsets, so it may have lost records too")),
+            Some(None) => Err(misfit(self.io, "the connector's offsets in the target are damaged, or of a newer release")),
+        }
+    }
+
+    /// A partition of another topic id counts as the same one if it has the target's last record, as a restored copy does.
+    async fn check_place(&self, at: &TopicPartition, place: &mut Place) -> Result<()> {
+        let Some(topic) = self.topics.get(&at.topic).filter(|topic| topic.id.to_string() != place.topic_id) else {
+            return Ok(());
+        };
+        let fits = match place.last {
+            Some(last) => at.partition < topic.partitions && self.has_record(at, last).await?,
+            None => place.offset == 0,
+        };
+        if !fits {
+            let cause = if place.topic_id.is_empty() { "restored from an older backup" } else { "deleted and created again" };
+            let why = format!("the target has read {at} up to offset {}, but the topic was {cause}", place.offset);
+            return Err(misfit(self.io, &why));
+        }
+        // What was an aborted transaction or a marker after that record may now be new records.
+        place.offset = place.offset.min(place.last.map_or(0, |(offset, _)| offset + 1));
+        place.topic_id = topic.id.to_string();
+        Ok(())
+    }
+
+    async fn has_record(&self, at: &TopicPartition, (offset, checksum): (i64, u32)) -> Result<bool> {
+        let (end, mut is_there) = (bound(self.io, at, LATEST).await?, false);
+        scan(self.io, at, offset..end.min(offset + 1), &mut |found| {
+            is_there = RawRecord::of(found).checksum() == checksum;
+            Flow::Enough
+        })
+        .await?;
+        Ok(is_there)
+    }
+
+    async fn add_places(&self, position: &mut Checkpoint, is_new: bool, store: &mut OffsetStore) -> Result<()> {
+        let mut added = all_of(self.topics);
+        added.retain(|at| position.offset(at).is_none());
+        if added.is_empty() {
+            return Ok(());
+        }
+        self.check_growth(position, &added)?;
+        let mut starts = bounds(self.io, &added, if is_new { self.job.start } else { EARLIEST }).await?;
+        if is_new {
+            let (group, partitions) = (self.io.names().consumer_group(), added.into_iter().collect());
+            let of_group = self.io.ask(|exchange| store.producer.poll_committed(exchange, &group, &partitions)).await?;
+            for (at, committed) in of_group.into_iter().filter(|(at, it)| it.offset > 0 && partitions.contains(at)) {
+                self.io.warn(&format!("the connector begins at the offsets of group {group}; reset it to read all records"));
+                starts.insert(at, committed.offset);
+            }
+        }
+        position.places.extend(starts.iter().map(|(at, start)| (key_of(at), Place::new(self.topics[&at.topic].id, *start))));
+        Ok(())
+    }
+
+    fn check_growth(&self, position: &Checkpoint, added: &[TopicPartition]) -> Result<()> {
+        if position.places.len() + added.len() > PARTITIONS_MAX {
+            return Err(Error::Fatal(format!(
+                "a sink keeps the offsets of at most {PARTITIONS_MAX} partitions; divide the topics among several connectors, and \
+                 set the offsets of topics that it no longer reads to null"
+            )));
+        }
+        let mut written =
+            position.places.iter().filter(|(_, place)| place.last.is_some()).filter_map(|(key, _)| partition_of(key));
+        if self.job.connector.needs_fixed_partitions()
+            && let Some(TopicPartition { topic, .. }) = written.find(|old| added.iter().any(|new| new.topic == old.topic))
+        {
+            return Err(misfit(
+                self.io,
+                &format!("topic {topic} has got more partitions, so offsets no longer order a key's records"),
+            ));
+        }
+        Ok(())
+    }
+}
+
+/// Marks the places in which a target has records from beyond all that the cluster remembers.
+fn doubt(mut found: Checkpoint, done: &Checkpoint) -> Checkpoint {
+    found.places.retain(|key, place| {
+        let known = done.places.get(key).filter(|known| known.topic_id == place.topic_id);
+        match known {
+            _ if key == REPLAY_KEY => {}
+            Some(known) if known.last == place.last || place.last.is_none() => place.offset = place.offset.min(known.offset),
+            None if place.last.is_none() => return false,
+            Some(_) | None => place.topic_id.clear(),
+        }
+        true
+    });
+    found
+}

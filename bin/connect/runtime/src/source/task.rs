@@ -1,0 +1,65 @@
+//! The source loop: read, commit the records with the position, and only then confirm it to the database.
+
+use super::batch::{Batch, Summary};
+use super::offsets::State;
+use super::outputs::Outputs;
+use crate::limits::BATCH_RECORDS_MAX;
+use crate::offset_store::OffsetStore;
+use crate::options::SourceJob;
+use crate::partitions::Topics;
+use crate::{Io, Mutant, Result, outage};
+use serde_json::json;
+use std::time::Duration;
+
+/// A small batch takes at least this time, so that a steady trickle does not cost a transaction for each record.
+const SMALL_BATCH_TIME: Duration = Duration::from_millis(50);
+const SMALL_BATCH_RECORDS: usize = BATCH_RECORDS_MAX / 20;
+/// The task looks for added partitions and replaced topics so often.
+const REFRESH_INTERVAL: Duration = Duration::from_secs(5);
+/// A source without records counts as healthy when it has been open for this time.
+const PROBATION: Duration = Duration::from_secs(2);
+
+/// One attempt. It ends only with an error.
+pub(crate) async fn run(io: &Io, job: &SourceJob, store: &mut OffsetStore) -> Result<()> {
+    let State { position: stored, topic_ids } = State::read(store.take_over().await?)?;
+    let mut committed = stored.clone().unwrap_or_default();
+    let mut source = job.connector.open(io, stored).await?;
+    io.status(|status| status.is_open = true);
+    let (mut pipeline, mut outputs) = (job.pipeline.clone(), Outputs { topics: Topics::new(), ids: topic_ids });
+    let (opened, mut refreshed) = (io.now(), io.now());
+    loop {
+        io.check_stop()?;
+        let began = io.now();
+        if began >= refreshed + REFRESH_INTERVAL {
+            outputs.refresh(io).await?;
+            refreshed = io.now();
+        }
+        let mut batch = Batch::new(io, job, &mut pipeline, &mut outputs, &mut store.producer);
+        source.read(&mut batch).await?;
+        let (is_full, position) = (batch.is_full(), source.position());
+        let summary = batch.finish().await?;
+        if io.has(Mutant::ConfirmBeforeCommit) {
+            source.confirm().await?;
+        }
+        if summary.records > 0 || position != committed {
+            store.commit(&json!(State { position: Some(position.clone()), topic_ids: outputs.ids.clone() })).await?;
+            committed = position;
+            count(io, &summary);
+        }
+        source.confirm().await?;
+        if summary.records > 0 || io.now() >= opened + PROBATION {
+            outage::end(io);
+        }
+        if !is_full && summary.records < SMALL_BATCH_RECORDS {
+            io.sleep((began + SMALL_BATCH_TIME).saturating_sub(io.now())).await?;
+        }
+    }
+}
+
+fn count(io: &Io, summary: &Summary) {
+    let now_ms = io.now_ms();
+    io.status(|status| {
+        status.count_batch(&summary.counters, now_ms);
+        summary.topics.iter().for_each(|topic| status.add_topic(topic));
+    });
+}
