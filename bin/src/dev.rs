@@ -9,15 +9,15 @@
 mod effects;
 mod http_ports;
 mod player;
-mod sql;
+mod servers;
 
 use self::player::Player;
-use self::sql::SqlServer;
+use self::servers::{Server, ServerPorts};
 use crate::cli::security::{DAYS_DEFAULT, Hosts, Plan, SecurityFolder, USER_DEFAULT, for_clients};
 use crate::client::{CONFIG_VARIABLE, ClientFile, Failure, Security};
 use crate::configuration::{
-    CONSOLE_LISTENER, CONSOLE_SQL_URL, LOG_FORMAT, LOG_LEVEL, METRICS_LISTENER, REGISTRY_LISTENER, SECRET_FILE, belongs_to_kafka,
-    parse_pairs, property, read_properties,
+    CONSOLE_CONNECT_URL, CONSOLE_LISTENER, CONSOLE_SQL_URL, LOG_FORMAT, LOG_LEVEL, METRICS_LISTENER, REGISTRY_LISTENER,
+    SECRET_FILE, belongs_to_kafka, parse_pairs, property, read_properties,
 };
 use crate::entropy::random_hex;
 use crate::private_file;
@@ -87,6 +87,13 @@ pub struct Dev {
     /// Start no SQL server.
     #[arg(long, conflicts_with = "sql_port")]
     no_sql: bool,
+    /// Port of the Connect worker. The default is 8087. If you change --port, or if the port is taken, the worker uses the value
+    /// of --port plus 550, or any free port. Its file connectors may use the folder `files` in --data.
+    #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
+    connect_port: Option<u16>,
+    /// Start no Connect worker.
+    #[arg(long, conflicts_with = "connect_port")]
+    no_connect: bool,
     /// Turn on TLS, SCRAM logins and ACLs. `ottla dev` creates the certificates and a super user, as `ottla security init` does,
     /// and prints how to connect.
     #[arg(long)]
@@ -147,10 +154,10 @@ impl Dev {
         let data = absolute(&self.data).map_err(|error| format!("{} is no usable path: {error}.", self.data.display()))?;
         self.check_ports()?;
         let http = self.http_ports()?;
-        let sql_port = self.sql_port(&http);
+        let ports = self.server_ports(&http);
         let stops = signals::watch()?;
         let folder = SecurityFolder::at(&data.join("security"))?;
-        let configs = self.write_configs(&data, &folder, &http, sql_port)?;
+        let configs = self.write_configs(&data, &folder, &http, ports)?;
         if self.secure {
             name_registries(&folder.admin(), &http)?;
         }
@@ -168,11 +175,11 @@ impl Dev {
             if let Some(plan) = plan {
                 Player::new(plan, &mut brokers, &admin.security).create_topics()?;
             }
-            let mut sql = sql_port.and_then(|port| self.start_sql(port, &data, &folder.admin(), &http));
-            self.explain(&data, &folder, &brokers, &http, sql.as_ref());
+            let mut servers = self.start_servers(ports, &data, &folder.admin(), &http);
+            self.explain(&data, &folder, &brokers, &http, &servers);
             let play = |plan| Player::new(plan, &mut brokers, &admin.security).play(self.repeat, &stops);
             if plan.map_or(Ok(true), play)? {
-                watch(&mut brokers, &mut sql, &stops);
+                watch(&mut brokers, &mut servers, &stops);
             }
             say("\nStopping the brokers.");
             Ok(())
@@ -199,7 +206,7 @@ impl Dev {
         data: &Path,
         security: &SecurityFolder,
         http: &[HttpPorts],
-        sql_port: Option<u16>,
+        ports: ServerPorts,
     ) -> Result<Vec<PathBuf>, String> {
         let failed = |error: io::Error| format!("{} can't be prepared: {error}.", data.display());
         fs::create_dir_all(data).map_err(failed)?;
@@ -221,7 +228,8 @@ impl Dev {
         let mut configs = Vec::new();
         for (id, http) in (1..).zip(http) {
             let text = self.config_text(id, &data.join(format!("broker-{id}")), &voters.join(","), *http);
-            let text = format!("{text}{CONSOLE_SQL_URL}={}\n", sql_port.map(sql::url).unwrap_or_default());
+            let [sql, connect] = [ports.sql, ports.connect].map(|port| port.map(servers::url).unwrap_or_default());
+            let text = format!("{text}{CONSOLE_SQL_URL}={sql}\n{CONSOLE_CONNECT_URL}={connect}\n");
             let keys =
                 if self.secure { security.key_settings(id.into()) } else { format!("{SECRET_FILE}={}\n", secret.display()) };
             let text = keep_own_settings(&config(id), add_missing(text + &keys, &shared))?;
@@ -308,7 +316,7 @@ impl Dev {
         }
     }
 
-    fn explain(&self, data: &Path, security: &SecurityFolder, brokers: &[Running], http: &[HttpPorts], sql: Option<&SqlServer>) {
+    fn explain(&self, data: &Path, security: &SecurityFolder, brokers: &[Running], http: &[HttpPorts], servers: &[Server]) {
         let program = program();
         // The first user's properties name the ports of the first run.
         let first_run = ClientFile::read(&security.admin()).unwrap_or_default();
@@ -327,7 +335,7 @@ impl Dev {
         say(&format!("The cluster is ready. Its data is in {}.\n", data.display()));
         say(&format!("bootstrap servers:  {}", bootstrap.join(",")));
         say(&format!("schema registry:    {}", registry_urls(http)));
-        sql.into_iter().for_each(SqlServer::explain);
+        servers.iter().for_each(Server::explain);
         say("");
         for (broker, http) in brokers.iter().zip(http) {
             let (port, pid, metrics) = (broker.port, broker.child.id(), broker.port + METRICS_PORTS);
@@ -464,9 +472,9 @@ fn tail(log: &Path) -> String {
 }
 
 /// Reports each process that ends, until Ctrl-C.
-fn watch(brokers: &mut [Running], sql: &mut Option<SqlServer>, stops: &Receiver<Signal>) {
+fn watch(brokers: &mut [Running], servers: &mut [Server], stops: &Receiver<Signal>) {
     while stops.recv_timeout(LOOK_EVERY) == Err(RecvTimeoutError::Timeout) {
-        sql.iter_mut().for_each(SqlServer::watch);
+        servers.iter_mut().for_each(Server::watch);
         for broker in brokers.iter_mut() {
             if let Some(status) = broker.poll() {
                 say(&format!("\nBroker {} {}. Restart it in another terminal:", broker.id, describe(status)));

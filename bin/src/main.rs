@@ -60,6 +60,9 @@ enum Command {
     /// Query topics with SQL, and run streaming applications. Without a command, it opens a shell.
     #[command(after_help = ottla_sql_cli::EXAMPLES)]
     Sql(ottla_sql_cli::Sql),
+    /// Run connectors, which copy from PostgreSQL and files to topics, and from topics to PostgreSQL, search engines, Redis and files.
+    #[command(after_help = ottla_connect_cli::EXAMPLES)]
+    Connect(Box<ottla_connect_cli::Connect>),
     /// Back up a cluster to a folder or an S3 bucket, and restore it with the same offsets.
     #[command(subcommand, after_help = ottla_backup::BACKUP_EXAMPLES)]
     Backup(ottla_backup::BackupCommand),
@@ -114,6 +117,11 @@ fn main() -> ExitCode {
             let _ = allocator::start_returning_memory();
             allocator::report_to_sql_server();
             sql.run()
+        }
+        Command::Connect(connect) => {
+            platform::disable_huge_pages();
+            let _ = allocator::start_returning_memory();
+            connect.run()
         }
         Command::Backup(backup) => backup.run(),
         Command::Adopt(adopt) => adopt.run(),

@@ -92,9 +92,27 @@ const TOPICS: &[Internal] = &[
         warning: "Without its records, queries may fail. The SQL server deletes the topics that it no longer needs",
         needs: COMPACTED,
     },
+    Internal {
+        pattern: "_ottla-connect-*-commands",
+        content: "all connectors of a group of Connect workers, with their settings",
+        warning: "Without its records, they are all lost. `ottla connect delete` removes a single one",
+        needs: KEEP_ALL,
+    },
+    Internal {
+        pattern: "_ottla-connect-*",
+        content: "the position of a connector",
+        warning: "Without its records, the connector can't continue. `ottla connect reset` starts it from the beginning",
+        needs: COMPACTED,
+    },
 ];
 
 const GROUPS: &[Internal] = &[
+    Internal {
+        pattern: "_ottla-connect-*",
+        content: "the Connect workers of one group, which choose the active one through it",
+        warning: "Its offsets have no effect, and the workers create it again",
+        needs: &[],
+    },
     Internal {
         pattern: "_ottla-sql-*-commands*",
         content: "the servers of a SQL service, which choose the active one through it",
@@ -121,12 +139,20 @@ const GROUPS: &[Internal] = &[
     },
 ];
 
-const TRANSACTIONAL_IDS: &[Internal] = &[Internal {
-    pattern: "_ottla-sql-*",
-    content: "the transactions of a SQL server or query",
-    warning: "Another producer with this id interrupts the server or query",
-    needs: &[],
-}];
+const TRANSACTIONAL_IDS: &[Internal] = &[
+    Internal {
+        pattern: "_ottla-sql-*",
+        content: "the transactions of a SQL server or query",
+        warning: "Another producer with this id interrupts the server or query",
+        needs: &[],
+    },
+    Internal {
+        pattern: "_ottla-connect-*",
+        content: "the transactions of a Connect worker or connector",
+        warning: "Another producer with this id interrupts the worker or connector",
+        needs: &[],
+    },
+];
 
 /// The row of a topic, if it is internal.
 pub fn topic(name: &str) -> Option<&'static Internal> {

@@ -1,0 +1,44 @@
+//! [`Loaded`]: a connector that is built from its settings. This file also lists the classes.
+
+use crate::secrets::Scrubber;
+use crate::settings::Settings;
+use ottla_connect_data::{Config, Problem, Report};
+use ottla_connect_runtime::{Class, Connector, Error, FILE_SINK, FILE_SOURCE};
+use ottla_connect_sinks::{POSTGRES, REDIS, SEARCH};
+
+pub const CLASS: &str = "connector.class";
+pub const CLASSES: &[Class] = &[REDIS, SEARCH, POSTGRES, FILE_SINK, FILE_SOURCE];
+
+pub struct Loaded {
+    /// `None` if the report has a problem.
+    pub connector: Option<Connector>,
+    pub report: Report,
+    pub scrubber: Scrubber,
+}
+
+pub fn class_of(config: &Config) -> Option<Class> {
+    Class::find(CLASSES, config.get(CLASS)?)
+}
+
+impl Loaded {
+    pub fn new(settings: &Settings, given: &Config) -> Loaded {
+        let mut config = match settings.providers.resolve(given) {
+            Ok(config) => config,
+            Err(problems) => {
+                let report = Report { problems, ..Report::default() };
+                return Loaded { connector: None, report, scrubber: Scrubber::default() };
+            }
+        };
+        // The rights depend on the class, so it can't be a placeholder.
+        config.extend(given.get(CLASS).map(|class| (CLASS.to_owned(), class.clone())));
+        settings.add_defaults(&mut config);
+        let (connector, report) = Connector::read(CLASSES, &config);
+        Loaded { connector, report, scrubber: Scrubber::new(given, &config) }
+    }
+
+    /// Settings that were valid may be wrong on another worker, or after a change of a placeholder's file.
+    pub fn connector(&self) -> Result<&Connector, Error> {
+        let problems = || Vec::from_iter(self.report.problems.iter().map(Problem::to_string)).join("\n");
+        self.connector.as_ref().ok_or_else(|| Error::Fatal(problems()))
+    }
+}

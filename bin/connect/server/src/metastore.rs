@@ -1,0 +1,159 @@
+//! [`Metastore`]: the connectors of a group of workers, from the entries of its command topic.
+//!
+//! The key of a record is `ottla-connect/` and the version of the form, which is 1. The value is a JSON object with one member:
+//!
+//! ```text
+//! {"takeover":  {"term": RANDOM, "url": URL}}
+//! {"connector": {"state": STATE, "definition": {"name": NAME, "config": {SETTING: TEXT | {"base64": SECRET}},
+//!                "author": USER | null, "basis": as for SQL | null, "reads": [TOPIC], "writes": [TOPIC]}}}
+//! {"state":     {"name": NAME, "state": "RUNNING" | "PAUSED" | "STOPPED"}}
+//! {"used":      {"name": NAME, "topics": [TOPIC]}}
+//! {"unused":    {"name": NAME}}
+//! {"deleted":   {"name": NAME}}
+//! ```
+//!
+//! Base64 only keeps a secret off the screen of someone who browses the topic. ACLs protect it.
+
+use crate::loaded::class_of;
+use crate::secrets::is_hidden;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use ottla_connect_data::Config;
+use ottla_service::commands;
+use ottla_service::rights::Basis;
+use ottla_service::settings::Endpoint;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Entry {
+    Takeover {
+        term: String,
+        url: String,
+    },
+    /// Creates a connector, or replaces its definition.
+    Connector {
+        state: Target,
+        definition: Definition,
+    },
+    State {
+        name: String,
+        state: Target,
+    },
+    /// The connector has used these topics, too.
+    Used {
+        name: String,
+        topics: BTreeSet<String>,
+    },
+    /// Forgets the used topics.
+    Unused {
+        name: String,
+    },
+    Deleted {
+        name: String,
+    },
+}
+
+/// The state that a user has asked for.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "UPPERCASE")]
+pub enum Target {
+    Running,
+    Paused,
+    Stopped,
+}
+
+/// A connector as a user has sent it.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Definition {
+    pub name: String,
+    /// With its placeholders.
+    #[serde(serialize_with = "write_config", deserialize_with = "read_config")]
+    pub config: Config,
+    /// The user who has set it last, and with whose rights it runs.
+    pub author: Option<String>,
+    pub basis: Option<Basis>,
+    /// The topics that the validation has found.
+    pub reads: BTreeSet<String>,
+    pub writes: BTreeSet<String>,
+}
+
+#[derive(Clone)]
+pub struct Stored {
+    pub definition: Arc<Definition>,
+    pub target: Target,
+    pub used: Arc<BTreeSet<String>>,
+}
+
+#[derive(Clone, Default)]
+pub struct Metastore {
+    offset_end: i64,
+    term: String,
+    active: Option<Endpoint>,
+    pub connectors: BTreeMap<String, Stored>,
+}
+
+impl Definition {
+    /// The field `type` of the REST API.
+    pub fn kind(&self) -> &'static str {
+        class_of(&self.config).map_or("unknown", |class| class.kind())
+    }
+
+    pub fn is_sink(&self) -> bool {
+        self.kind() == "sink"
+    }
+}
+
+impl commands::Metastore for Metastore {
+    type Entry = Entry;
+    const KEY: &str = "ottla-connect/1";
+
+    fn takeover(term: String, url: String) -> Entry {
+        Entry::Takeover { term, url }
+    }
+
+    fn apply(&mut self, offset: i64, entry: Entry) -> Result<(), String> {
+        match entry {
+            Entry::Takeover { term, url } => (self.term, self.active) = (term, Endpoint::parse(&url).ok()),
+            Entry::Connector { state, definition } => {
+                let used = self.connectors.remove(&definition.name).map(|old| old.used).unwrap_or_default();
+                self.connectors.insert(definition.name.clone(), Stored { definition: Arc::new(definition), target: state, used });
+            }
+            Entry::State { name, state } => _ = self.connectors.entry(name).and_modify(|stored| stored.target = state),
+            Entry::Used { name, topics } => {
+                self.connectors.entry(name).and_modify(|stored| Arc::make_mut(&mut stored.used).extend(topics));
+            }
+            Entry::Unused { name } => _ = self.connectors.entry(name).and_modify(|stored| stored.used = Arc::default()),
+            Entry::Deleted { name } => _ = self.connectors.remove(&name),
+        }
+        self.offset_end = offset.saturating_add(1);
+        Ok(())
+    }
+
+    fn offset_end(&self) -> i64 {
+        self.offset_end
+    }
+
+    fn term(&self) -> &str {
+        &self.term
+    }
+
+    fn active(&self) -> Option<&Endpoint> {
+        self.active.as_ref()
+    }
+}
+
+fn write_config<S: Serializer>(config: &Config, serializer: S) -> Result<S::Ok, S::Error> {
+    let form = |name, value| if is_hidden(name, value) { json!({ "base64": STANDARD.encode(value) }) } else { json!(value) };
+    serializer.collect_map(config.iter().map(|(name, value)| (name, form(name, value))))
+}
+
+fn read_config<'a, D: Deserializer<'a>>(deserializer: D) -> Result<Config, D::Error> {
+    let secret = |value: &Value| String::from_utf8(STANDARD.decode(value["base64"].as_str()?).ok()?).ok();
+    let read = |(name, value): (String, Value)| Some((name, value.as_str().map(str::to_owned).or_else(|| secret(&value))?));
+    let config: Option<Config> = BTreeMap::deserialize(deserializer)?.into_iter().map(read).collect();
+    config.ok_or_else(|| serde::de::Error::custom("a setting is neither text nor base64"))
+}

@@ -1,0 +1,122 @@
+//! [`Validation`]: finds all that would keep a connector from running. It creates nothing, here or in a database.
+
+use crate::access::operations;
+use crate::host::{TaskHost, at_once, operation_of, refuse_internal};
+use crate::loaded::{CLASS, Loaded};
+use crate::metastore::Definition;
+use crate::worker::Worker;
+use ottla_client::protocol::ErrorCode;
+use ottla_connect_data::{Config, Problem, Report};
+use ottla_connect_runtime::{Access, Connector, Findings};
+use ottla_core::security::{Operation, ResourceType};
+use ottla_service::error::{Code, Error};
+use ottla_service::topics;
+use ottla_service::user::User;
+use std::sync::Arc;
+
+pub struct Validation {
+    pub definition: Definition,
+    pub report: Report,
+    /// Whether the problem is a missing ACL.
+    is_denied: bool,
+}
+
+impl Validation {
+    /// Fails only if the brokers don't answer.
+    pub fn run(worker: &Arc<Worker>, user: &User, name: &str, config: Config) -> Result<Validation, Error> {
+        let loaded = Loaded::new(&worker.settings, &config);
+        let definition = Definition { name: name.to_owned(), config, author: user.name.clone(), ..Definition::default() };
+        let mut validation = Validation { definition, report: loaded.report.clone(), is_denied: false };
+        match loaded.connector.as_ref().map(|connector| validation.check(worker, user, connector, &loaded)) {
+            Some(Err(Error { code: code @ (Code::TopicDenied | Code::Refused), message })) => {
+                validation.is_denied = code == Code::TopicDenied;
+                let mut settings = ["topics", "topics.regex", "topic", "topic.prefix"].into_iter();
+                let setting = settings.find(|setting| validation.definition.config.contains_key(*setting));
+                validation.report.problems.push(Problem::new(setting.unwrap_or(CLASS), message));
+            }
+            checked => checked.unwrap_or(Ok(()))?,
+        }
+        for problem in validation.report.problems.iter_mut().chain(&mut validation.report.warnings) {
+            problem.message = loaded.scrubber.scrub(&problem.message);
+        }
+        Ok(validation)
+    }
+
+    /// The definition and the warnings, unless there is a problem.
+    pub fn accepted(self) -> Result<(Definition, Vec<String>), Error> {
+        let [problems, warnings] =
+            [self.report.problems, self.report.warnings].map(|found| Vec::from_iter(found.iter().map(Problem::to_string)));
+        if problems.is_empty() {
+            return Ok((self.definition, warnings));
+        }
+        let code = if self.is_denied { Code::TopicDenied } else { Code::BadRequest };
+        Err(code.error(format!("Connector configuration is invalid, so nothing has changed:\n{}", problems.join("\n"))))
+    }
+
+    fn check(&mut self, worker: &Arc<Worker>, user: &User, connector: &Connector, loaded: &Loaded) -> Result<(), Error> {
+        // A user without the rights must not make the worker connect anywhere, as far as the settings tell the topics.
+        self.add_topics(worker, user, connector.rights(&Findings::default()))?;
+        let without_author = Definition { author: None, ..self.definition.clone() };
+        let findings = at_once(connector.check(&TaskHost::for_request(worker, &without_author, loaded).into_io()));
+        let rights = connector.rights(&findings);
+        self.report.problems.extend(findings.problems);
+        self.report.warnings.extend(findings.warnings);
+        self.add_topics(worker, user, rights)?;
+        let offsets = worker.offsets_topic(&self.definition.name);
+        if worker.node.own.topic(&offsets.name).map_err(of_worker)?.is_some() {
+            return Ok(());
+        }
+        topics::check(&worker.node.own, offsets).map_err(of_worker)?;
+        if self.definition.is_sink() { check_group(worker, user, &self.definition.name) } else { Ok(()) }
+    }
+
+    fn add_topics(&mut self, worker: &Worker, user: &User, rights: Vec<(String, Access)>) -> Result<(), Error> {
+        for (topic, access) in rights {
+            let known = if access == Access::Read { &mut self.definition.reads } else { &mut self.definition.writes };
+            if known.insert(topic.clone()) {
+                check_topic(worker, user, &topic, operation_of(access))?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Both the user and the worker need the right.
+fn check_topic(worker: &Worker, user: &User, topic: &String, operation: Operation) -> Result<(), Error> {
+    let own = &worker.node.own;
+    refuse_internal(topic).map_err(|error| Code::Refused.error(error))?;
+    user.require(operation, [topic])?;
+    if own.topic(topic).map_err(of_worker)?.is_none() && operation == Operation::Write {
+        user.require(Operation::Create, [topic])?;
+        topics::check(own, topics::define(topic, 1, 1, &[])).map_err(of_worker)?;
+    }
+    // A broker that knows no operations of a topic sends none.
+    let granted = operations(own, [topic.as_str()].into_iter())?.remove(topic).unwrap_or_default();
+    if granted.is_empty() || granted.contains(&operation) {
+        return Ok(());
+    }
+    Err(Code::TopicDenied.error(format!("The worker's own user needs an ACL for {operation:?} on topic {topic}.")))
+}
+
+/// A sink overwrites the offsets of its group. So the user must have the right to, if other consumers have used that group.
+fn check_group(worker: &Worker, user: &User, connector: &str) -> Result<(), Error> {
+    let group = worker.settings.names(connector).consumer_group();
+    let is_unused = worker.node.own.ask(|client| client.committed(&group, None)).map_err(of_worker)?.is_empty();
+    let Some(name) = user.name.as_ref().filter(|_| !is_unused) else { return Ok(()) };
+    match user.ask(|client| client.group(&group)) {
+        Ok(found) if ottla_client::topics::operations(ResourceType::Group, found.operations).contains(&Operation::Read) => Ok(()),
+        Err(failure) if !failure.is(ErrorCode::GroupAuthorizationFailed) => Err(failure.into()),
+        Ok(_) | Err(_) => Err(Code::TopicDenied.error(format!(
+            "The group {group} is in use. Choose another name, or give user {name} an ACL for Read on that group."
+        ))),
+    }
+}
+
+fn of_worker(failure: ottla_client::Failure) -> Error {
+    let Error { code, message } = failure.into();
+    if code == Code::TopicDenied {
+        code.error(format!("The worker's own user lacks an ACL: {message}"))
+    } else {
+        code.error(message)
+    }
+}
