@@ -1,6 +1,7 @@
 //! Tests of `ottla sql serve` with real brokers. This file starts a server, and talks to it.
 
 mod bad_records;
+mod connectors;
 mod console;
 mod dev;
 mod http2;
@@ -153,7 +154,7 @@ fn refused(answer: &Answer, code: u16, part: &str) {
 }
 
 #[track_caller]
-fn eventually<T: PartialEq<E> + Debug, E: Debug>(expected: E, mut look: impl FnMut() -> T) {
+pub fn eventually<T: PartialEq<E> + Debug, E: Debug>(expected: E, mut look: impl FnMut() -> T) {
     let start = Instant::now();
     loop {
         let found = look();

@@ -84,6 +84,7 @@ const TASK: Columns = &[
     ("Activity", "/activity"),
     ("Lag", "/lag"),
     ("Problem", "/problem"),
+    ("Warnings", "/warnings"),
     ("Error", "/trace"),
 ];
 
