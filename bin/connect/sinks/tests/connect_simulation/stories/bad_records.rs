@@ -1,0 +1,121 @@
+//! The three strategies for bad records, and outages.
+
+use super::probe::{TARGET, target};
+use super::{LETTERS, SINK, Story, TOPIC, tell};
+use ottla_connect_runtime::{Access, Result};
+
+impl Story {
+    async fn replay(&mut self) -> Result<u64> {
+        let (connector, io) = self.stop().await;
+        let count = connector.order_replay(&io).await;
+        self.start().await;
+        count
+    }
+}
+
+#[test]
+fn a_sink_stops_right_before_a_bad_record_or_skips_and_counts_it() {
+    tell(&[SINK], async |story| {
+        story.produce("a b c d e f! g h! i").await;
+        story.start().await;
+        story.assert_fails("the record at offset 5 of partition 0 of topic lines is bad (TASK_PUT): too loud");
+        assert_eq!((target(), &story.offset().await["kafka_offset"]), ("a b c d e".into(), &5.into()));
+        story.start_with("errors.tolerance=all").await;
+        let status = story.status();
+        assert_eq!((target(), status.counters.written, status.counters.skipped), ("a b c d e g i".into(), 2, 2));
+        assert!(status.warnings[0].contains("offset 5") && status.topics.contains(TOPIC));
+        let of_group = story.cluster.client().committed_async("connect-it", None).await.unwrap();
+        assert_eq!(Vec::from_iter(of_group.values().map(|committed| committed.offset)), [9]);
+        assert!(story.replay().await.unwrap_err().to_string().contains("keeps no dead letters"));
+    });
+}
+
+#[test]
+fn a_replay_delivers_each_dead_letter_once() {
+    tell(&[SINK, LETTERS], async |story| {
+        story.produce("a b! c d!").await;
+        story.start().await;
+        assert_eq!(story.status().counters.dead_letters, 2);
+        story.produce_to("letters", 0, "foreign").await;
+        TARGET.with_borrow_mut(|target| target.mended.push("b!"));
+        assert_eq!((story.replay().await, target()), (Ok(2), "a c b!".into()));
+        assert_eq!(story.words("letters").await, "b! d! foreign d!");
+        let headers = story.cluster.read("letters").await.remove(3).headers;
+        let context =
+            ["topic", "offset", "connector.name", "exception.message"].map(|it| &headers[&format!("__connect.errors.{it}")]);
+        assert_eq!(context, [TOPIC, "3", "it", "too loud"]);
+        TARGET.with_borrow_mut(|target| target.mended.push("d!"));
+        assert_eq!((story.replay().await, story.status().counters.replayed), (Ok(1), 1));
+        assert_eq!((story.replay().await, target()), (Ok(0), "a c b! d!".into()));
+    });
+}
+
+#[test]
+fn a_replay_delivers_no_letter_of_another_topic_or_from_before_a_reset() {
+    tell(&[SINK, LETTERS], async |story| {
+        story.produce("a!").await;
+        story.start().await;
+        TARGET.with_borrow_mut(|target| target.mended.push("a!"));
+        story.start_with("topics=other").await;
+        assert_eq!((story.replay().await, target(), story.words("letters").await), (Ok(1), String::new(), "a! a!".into()));
+        story.start_with("topics=lines").await;
+        story.reset().await;
+        assert_eq!((story.replay().await, target()), (Ok(0), "a!".into()));
+    });
+}
+
+#[test]
+fn a_record_that_a_converter_refuses_arrives_after_a_change_of_the_settings() {
+    tell(&[SINK, LETTERS, "value.converter=JsonConverter"], async |story| {
+        story.produce("{").await;
+        story.start().await;
+        assert_eq!(story.cluster.read("letters").await[0].headers["__connect.errors.stage"], "VALUE_CONVERTER");
+        story.start_with("value.converter=StringConverter").await;
+        assert_eq!((story.replay().await, target()), (Ok(1), "{".into()));
+    });
+}
+
+#[test]
+fn an_outage_keeps_its_age_and_makes_no_dead_letter() {
+    tell(&[SINK, LETTERS], async |story| {
+        TARGET.with_borrow_mut(|target| target.is_full = true);
+        story.produce("a! b").await;
+        story.start().await;
+        story.assert_waits("is full");
+        let outage = story.status().outage;
+        story.produce("c").await;
+        assert_eq!((story.status().outage, story.status().lag), (outage, Some(3)));
+        TARGET.with_borrow_mut(|target| target.is_full = false);
+        story.wait().await;
+        assert_eq!((target(), story.words("letters").await, story.status().outage), ("b c".into(), "a!".into(), None));
+    });
+}
+
+#[test]
+fn an_absent_registry_makes_no_dead_letter() {
+    tell(&[SINK, LETTERS, "value.converter=AvroConverter value.converter.schema.registry.url=http://127.0.0.1"], async |story| {
+        story.produce("\0\0\0\0\x01\x02a").await;
+        story.start().await;
+        story.assert_waits("the schema registry");
+        assert_eq!(story.words("letters").await, "");
+    });
+}
+
+#[test]
+fn a_sink_waits_while_its_owner_lacks_a_right() {
+    tell(&[SINK, LETTERS], async |story| {
+        story.produce("a").await;
+        story.start().await;
+        for (right, words) in [((TOPIC, Access::Read), "b"), (("letters", Access::Write), "c! d")] {
+            let before = target();
+            story.deny(&[right]);
+            story.produce(words).await;
+            story.assert_waits("no right");
+            assert_eq!((target(), story.words("letters").await), (before, String::new()));
+            story.deny(&[]);
+            story.wait().await;
+        }
+        story.deny(&[("letters", Access::Read)]);
+        assert_eq!((story.replay().await.is_err(), target()), (true, "a b d".into()));
+    });
+}
