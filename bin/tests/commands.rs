@@ -76,7 +76,7 @@ const DONE: &[(&str, &str)] = &[
 ];
 
 /// Commands that print data and have tests of their own: they never end by themselves, or need an open transaction, more
-/// brokers, a backup or a schema registry.
+/// brokers, a backup, a schema registry or a Connect worker.
 const ELSEWHERE: &[&str] = &[
     "backup list",
     "adopt status",
@@ -87,6 +87,9 @@ const ELSEWHERE: &[&str] = &[
     "tiered recover",
     "tiered orphans",
     "bench null",
+    "connect plugins",
+    "connect list",
+    "connect describe",
     "txn abort",
     "cluster drain",
     "cluster what-if",
@@ -100,7 +103,7 @@ const ELSEWHERE: &[&str] = &[
     "schema import",
 ];
 
-/// Commands that print nothing a program would read: they run or repair something, or write a script.
+/// Commands that print nothing a program would read: they run or repair something, or write a script or a file to edit.
 const FOR_PEOPLE: &[&str] = &[
     "backup create",
     "backup verify",
@@ -113,6 +116,18 @@ const FOR_PEOPLE: &[&str] = &[
     "sql serve",
     "sql replay",
     "sql test",
+    "connect serve",
+    "connect validate",
+    "connect create",
+    "connect update",
+    "connect pause",
+    "connect stop",
+    "connect resume",
+    "connect restart",
+    "connect offsets",
+    "connect reset",
+    "connect replay",
+    "connect delete",
     "install-links",
     "security init",
     "completions",

@@ -23,9 +23,12 @@ const PORTS: u16 = 220;
 const REGISTRY_PORT: u16 = 50;
 /// The same for the SQL server.
 const SQL_PORT: u16 = 60;
+/// The same for the Connect worker.
+const CONNECT_PORT: u16 = 61;
 
-/// The files that the examples of `ottla schema` and `ottla sql test` name.
-const FILES: [(&str, &str); 4] = [
+/// The files that the examples of `ottla connect`, `ottla schema` and `ottla sql test` name.
+const FILES: [(&str, &str); 5] = [
+    ("lines.json", r#"{"name":"lines","config":{"connector.class":"FileStreamSource","file":"lines.txt","topic":"lines"}}"#),
     ("tests.sql", include_str!("../sql/tester/cases/assertions.sql")),
     ("orders-value.avsc", r#"{"type":"record","name":"Order","fields":[{"name":"id","type":"long"}]}"#),
     ("customer.proto", r#"syntax = "proto3"; message Customer { string name = 1; }"#),
@@ -36,14 +39,16 @@ const FILES: [(&str, &str); 4] = [
 const SIDE_BY_SIDE: usize = 6;
 
 /// Examples that run until a signal stops them. The test waits until they say that they are ready, and then stops them.
-const SERVERS: [&str; 5] = ["ottla dev", "ottla sql serve", "ottla serve", "ottla bench null", "ottla kafka-server-start server"];
+const SERVERS: [&str; 6] =
+    ["ottla dev", "ottla connect serve", "ottla sql serve", "ottla serve", "ottla bench null", "ottla kafka-server-start server"];
 
 /// Examples that start brokers in the background, or stop all brokers of this program: also those of other tests. `kafka_commands_server.rs`
 /// runs these commands with a program of its own. `jepsen/elastic.py` runs those that need a fourth broker, and `log_dirs.rs` the one
 /// that needs a lost disk. `sql/bad_records.rs` runs the one that needs dead letters. `adopt.rs` runs those that need a
 /// second cluster, `backup.rs` those that need a backup, and `tiered.rs` those that need a remote store.
-/// `racks.rs` runs those that need racks.
-const APART: [&str; 11] = [
+/// `racks.rs` runs those that need racks, and `connect/commands.rs` replays the dead letters of a connector.
+const APART: [&str; 12] = [
+    "ottla connect replay",
     "ottla cluster what-if",
     "ottla tiered",
     "ottla adopt",
@@ -64,7 +69,8 @@ const REFUSED: &str = "ottla kafka-cluster unregister";
 const SILENT: [&str; 2] = ["ottla kafka-console-producer", "ottla kafka-acls --remove"];
 
 /// Examples that others need come first, and examples that delete something come last.
-const FIRST: [&str; 12] = [
+const FIRST: [&str; 13] = [
+    "ottla connect create",
     "ottla schema register",
     "ottla security init",
     "ottla topic create ",
@@ -78,7 +84,12 @@ const FIRST: [&str; 12] = [
     "ottla kafka-console-consumer --topic user-events --group",
     "ottla kafka-console-share-consumer --topic user-events --group",
 ];
-const LAST: [&str; 9] = [
+const LAST: [&str; 14] = [
+    "ottla connect pause",
+    "ottla connect stop",
+    "ottla connect resume",
+    "ottla connect reset",
+    "ottla connect delete",
     "ottla schema import",
     "ottla schema delete",
     "ottla cluster balance",
@@ -174,6 +185,7 @@ impl Place {
         shell.env("PATH", format!("{programs}:{}", std::env::var("PATH").unwrap_or_default()));
         shell.env("BROWSER", "true").env("OTTLA_REGISTRY", self.registry());
         shell.env("OTTLA_SQL_SERVER", format!("http://127.0.0.1:{}", self.port + SQL_PORT));
+        shell.env("OTTLA_CONNECT_SERVER", format!("http://127.0.0.1:{}", self.port + CONNECT_PORT));
         if SECURE.iter().any(|words| text.contains(words)) {
             shell.env("OTTLA_CLIENT_CONFIG", "secure/security/admin.properties");
         }
@@ -209,10 +221,11 @@ impl Place {
         let text = match example.strip_prefix("ottla dev") {
             Some(options) if !options.contains("--port") => {
                 format!(
-                    "ottla dev --port {} --registry {} --sql-port {}{options}",
+                    "ottla dev --port {} --registry {} --sql-port {} --connect-port {}{options}",
                     self.port,
                     self.port + REGISTRY_PORT,
-                    self.port + SQL_PORT
+                    self.port + SQL_PORT,
+                    self.port + CONNECT_PORT
                 )
             }
             Some(_) | None => example.replace("19092", &(self.port + 10).to_string()).replace("9999", &clients.to_string()),
@@ -226,7 +239,7 @@ impl Place {
         let log = File::create(self.folder.join("server.log")).expect("the temporary folder is writable");
         let mut child = shell.stdout(Stdio::piped()).stderr(log).spawn().expect("there is a bash");
         let lines = BufReader::new(child.stdout.take().expect("piped")).lines();
-        let is_ready = lines.map_while(Result::ok).any(|line| line.contains("is ready") || line.contains("SQL server listens"));
+        let is_ready = lines.map_while(Result::ok).any(|line| line.contains("is ready") || line.contains(" listens on http"));
         (Process(child), is_ready)
     }
 }
@@ -306,6 +319,8 @@ fn every_example_works_as_typed() {
     let admin = std::fs::read_to_string(place.folder.join("secure/security/admin.properties")).expect("it was written");
     assert!(admin.ends_with(&format!("\nschema.registry.url={}\n", place.registry())), "the properties name no registry");
     secure.iter().for_each(|example| place.check(example, commands));
+    assert!(place.run("ottla connect list").1.contains("Log in with --user"));
+    place.check("ottla connect create lines.json --config-file secure/security/admin.properties", commands);
     stop(cluster, "ottla dev --secure");
     let _ = std::fs::remove_dir_all(&place.folder);
 }

@@ -14,6 +14,7 @@ mod commands;
 mod committed_records;
 mod compaction;
 mod config_check;
+mod connect;
 mod console_api;
 mod console_cluster;
 mod console_events;

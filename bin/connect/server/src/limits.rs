@@ -20,6 +20,8 @@ pub const WORKER_USED_TOPICS_MAX: usize = 2000;
 pub const WORKER_JOB_MAX: Duration = Duration::from_secs(45);
 /// Time in which a task that must stop may finish its batch.
 pub const WORKER_GRACE_MAX: Duration = Duration::from_secs(3);
+/// Time for which a task uses a topic without a new look at its author's rights.
+pub const WORKER_LEASE_MAX: Duration = Duration::from_secs(2);
 /// Characters of `group.id`. It must fit into the names of topics.
 pub const WORKER_GROUP_CHARS_MAX: usize = 100;
 /// Bytes of the stack of a connector's thread.

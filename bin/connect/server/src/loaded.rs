@@ -3,11 +3,12 @@
 use crate::secrets::Scrubber;
 use crate::settings::Settings;
 use ottla_connect_data::{Config, Problem, Report};
+use ottla_connect_postgres::POSTGRES_SOURCE;
 use ottla_connect_runtime::{Class, Connector, Error, FILE_SINK, FILE_SOURCE};
 use ottla_connect_sinks::{POSTGRES, REDIS, SEARCH};
 
 pub const CLASS: &str = "connector.class";
-pub const CLASSES: &[Class] = &[REDIS, SEARCH, POSTGRES, FILE_SINK, FILE_SOURCE];
+pub const CLASSES: &[Class] = &[REDIS, SEARCH, POSTGRES, FILE_SINK, POSTGRES_SOURCE, FILE_SOURCE];
 
 pub struct Loaded {
     /// `None` if the report has a problem.

@@ -79,9 +79,9 @@ impl Scrubber {
     }
 }
 
-/// The passwords in the login and in the query of a URL.
+/// The passwords in `NAME:PASSWORD`, or in the login and the query of a URL.
 fn passwords_in(url: &str) -> impl Iterator<Item = &str> {
-    let login = url.split_once("://").and_then(|(_, rest)| rest.rsplit_once('@')).map(|(login, _)| login);
+    let login = url.split_once("://").map_or(Some(url), |(_, rest)| Some(rest.rsplit_once('@')?.0));
     let of_login = login.map(|login| login.split_once(':').map_or(login, |(_, password)| password));
     of_login.into_iter().chain(url.split("password=").skip(1).filter_map(|rest| rest.split('&').next()))
 }

@@ -4,6 +4,7 @@
 //! pattern or a router has chosen, the task itself asks the brokers. A missing right is an outage, so no record is skipped.
 
 use super::Leash;
+use crate::limits::WORKER_LEASE_MAX;
 use crate::metastore::Definition;
 use crate::task::Report;
 use crate::worker::Worker;
@@ -17,8 +18,6 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-/// An answer of the brokers counts for so long.
-const LEASE: Duration = Duration::from_secs(2);
 const FIRST_VERDICT_PAUSE: Duration = Duration::from_millis(50);
 const TOPICS_PER_REQUEST: usize = 100;
 
@@ -62,7 +61,7 @@ impl Gate {
         refuse_internal(topic)?;
         let Some(claim) = &self.claim else { return Ok(()) };
         let (right, mut granted) = ((operation, topic.to_owned()), self.granted.borrow_mut());
-        if granted.since.elapsed() >= LEASE {
+        if granted.since.elapsed() >= WORKER_LEASE_MAX {
             *granted = Granted { since: Instant::now(), rights: BTreeSet::new() };
         }
         if granted.rights.contains(&right) {

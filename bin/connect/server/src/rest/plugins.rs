@@ -95,6 +95,8 @@ fn describe((order, setting): (usize, &Definition)) -> Value {
         "width": "NONE",
         "display_name": setting.name,
         "dependents": [],
+        // Releases of Kafka differ in this name.
         "order": order,
+        "order_in_group": order,
     })
 }

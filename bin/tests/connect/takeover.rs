@@ -1,0 +1,95 @@
+//! A standby, a restore, and the stored form of the command topic.
+
+use super::{COMMAND_TOPIC, Worker, broker, eventually, sink, source, start, with, words};
+use crate::broker::Broker;
+use rustix::process::Signal;
+use serde_json::json;
+
+const QUICK: [&str; 2] = ["--set", "session.timeout.ms=2000"];
+
+/// Waits for as many records as `expected` has lines.
+#[track_caller]
+fn expect_lines(broker: &Broker, expected: &str) {
+    eventually(true, || broker.print(&words("topic list")).contains("lines"));
+    let count = expected.lines().count();
+    let command = format!("consume lines --isolation read_committed --timeout-ms 90000 --max-messages {count}");
+    assert_eq!(broker.print(&words(&command)), expected);
+}
+
+#[test]
+fn each_line_arrives_once_although_the_active_worker_freezes_and_dies() {
+    let (broker, first) = start("connect-takeover", &QUICK);
+    first.append("in", "1\n");
+    first.api.create("in", &source("in", "lines"));
+    expect_lines(&broker, "1\n");
+    let second = Worker::start(&broker, &QUICK);
+    eventually("standby", || second.api.role());
+    let paused = json!({ "name": "out", "config": sink("lines", "out"), "initial_state": "PAUSED" });
+    assert_eq!(second.api.0.post("/connectors", &paused).status, 201);
+    assert_eq!(second.api.0.get("/connectors?expand=status").ok()["out"]["status"]["connector"]["state"], "PAUSED");
+
+    first.signal(Signal::STOP);
+    first.append("in", "2\n");
+    expect_lines(&broker, "1\n2\n");
+    // The old task wakes up, and finds a line that it has not read.
+    first.signal(Signal::CONT);
+    eventually("standby", || first.api.role());
+    first.append("in", "3\n");
+    expect_lines(&broker, "1\n2\n3\n");
+    drop(second);
+    first.append("in", "4\n");
+    expect_lines(&broker, "1\n2\n3\n4\n");
+    assert_eq!((first.api.task("out")["state"].take(), first.read("out")), (json!("PAUSED"), String::new()));
+}
+
+#[test]
+fn connectors_go_on_after_a_restore() {
+    let (old, mut first) = start("connect-backup", &[]);
+    old.print(&words("topic create lines --partitions 1"));
+    first.append("in", "1\n2\n");
+    first.api.create("in", &source("in", "lines"));
+    first.api.create("out", &sink("lines", "out"));
+    first.await_file("out", "1\n2\n");
+    first.stop();
+    let (place, new) = (old.folder.join("place").display().to_string(), broker("connect-restored"));
+    old.print(&["backup", "create", "--to", &place]);
+    new.print(&["backup", "restore", "--from", &place]);
+    std::fs::rename(&first.files, new.folder.join("files")).expect("one volume");
+    let second = Worker::start(&new, &[]);
+    second.append("in", "3\n");
+    second.await_file("out", "1\n2\n3\n");
+}
+
+/// All later builds must read these records, and find the same topic of offsets.
+#[test]
+fn the_records_of_version_1_keep_their_meaning() {
+    let broker = broker("connect-stored");
+    let mut config = with(source("in", "lines"), "name=a.b");
+    config["topic"] = json!({ "base64": "bGluZXM=" });
+    let connector = |name| {
+        json!({ "connector": { "state": "STOPPED", "definition": {
+        "name": name, "config": config, "author": "ann", "basis": null, "reads": [], "writes": ["lines"],
+    } } })
+    };
+    let entries = [
+        connector("a.b"),
+        connector("gone"),
+        json!({ "used": { "name": "a.b", "topics": ["first"] } }),
+        json!({ "unused": { "name": "a.b" } }),
+        json!({ "used": { "name": "a.b", "topics": ["second"] } }),
+        json!({ "state": { "name": "a.b", "state": "RUNNING" } }),
+        json!({ "deleted": { "name": "gone" } }),
+    ];
+    broker.print(&["topic", "create", COMMAND_TOPIC, "--partitions", "1"]);
+    let produce = |text: &str| broker.feed(&["produce", COMMAND_TOPIC, "--key-separator", "|"], text);
+    produce(&entries.map(|entry| format!("ottla-connect/1|{entry}\n")).concat());
+    let mut worker = Worker::start(&broker, &[]);
+    worker.append("in", "1\n");
+    eventually(json!(["lines", "second"]), || worker.api.ask("GET", "a.b/topics").ok()["a.b"]["topics"].take());
+    assert_eq!(worker.api.0.get("/connectors").ok(), json!(["a.b"]));
+    assert!(broker.print(&words("topic list")).contains("_ottla-connect-connect-cluster-connector-a-b-7cf147169b83fcdd3080"));
+
+    produce("ottla-connect/2|{}\n");
+    eventually(500, || worker.api.0.get("/health").status);
+    assert!(worker.stop().contains("upgrade this server"));
+}
