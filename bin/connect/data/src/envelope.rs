@@ -2,6 +2,7 @@
 
 use crate::{Data, DataError, Schema, Value};
 use base64::prelude::{BASE64_STANDARD, Engine};
+use bigdecimal::num_bigint::BigInt;
 
 /// What Debezium writes by default for a large value that an update did not change.
 pub const PLACEHOLDER: &str = "__debezium_unavailable_value";
@@ -24,7 +25,7 @@ pub enum Change {
 }
 
 impl Change {
-    /// Reads the value of a record. Without a schema's name, it knows an envelope by `op` and `source.connector`.
+    /// Reads the value of a record. Without a schema's name, it knows an envelope by its fields.
     pub fn of(data: &Data) -> Result<Change, DataError> {
         const MESSAGES: [&str; 3] = [
             "io.debezium.connector.common.Heartbeat",
@@ -38,9 +39,10 @@ impl Change {
         if data.schema.as_ref().and_then(Schema::name).is_some_and(|name| MESSAGES.contains(&name)) {
             return Ok(Change::Message);
         }
+        let source = value.get("source").filter(|source| matches!(source, Value::Struct(_) | Value::Map(_)));
         let is_envelope = has_envelope_schema(data)
-            || value.get("source").is_some_and(|source| source.get("connector").is_some())
-            || value.get("source").and(value.get("before")).and(value.get("after")).is_some();
+            || source.is_some_and(|source| source.get("connector").is_some())
+            || source.and(value.get("before")).and(value.get("after")).is_some();
         match value.get_str("op").filter(|_| is_envelope) {
             None => Ok(Change::Row(data.clone())),
             Some("r" | "c" | "u") => match data.get("after") {
@@ -66,6 +68,8 @@ pub struct Placeholder {
     /// As a string, as bytes in JSON without a schema, and as an `hstore` in JSON.
     texts: [String; 3],
     uuid: String,
+    /// As a decimal that JSON has as a number.
+    digits: String,
 }
 
 impl Placeholder {
@@ -75,7 +79,8 @@ impl Placeholder {
         let bytes = setting.strip_prefix("hex:").and_then(from_hex).unwrap_or_else(|| setting.into());
         let text = String::from_utf8_lossy(&bytes).into_owned();
         let hstore = crate::json::text(&Value::Map([(Value::string(&text), Value::string(&text))].into()));
-        Placeholder { texts: [text, BASE64_STANDARD.encode(&bytes), hstore], uuid: uuid_of_name(&bytes), bytes }
+        let digits = BigInt::from_signed_bytes_be(&bytes).to_string();
+        Placeholder { digits, texts: [text, BASE64_STANDARD.encode(&bytes), hstore], uuid: uuid_of_name(&bytes), bytes }
     }
 
     /// Its form in a column of bytes. An array of numbers has one for each byte.
@@ -103,6 +108,9 @@ impl Placeholder {
             _ if self.bytes.is_empty() => false,
             Value::String(text) => self.texts.iter().any(|form| form == text),
             Value::Bytes(bytes) => **bytes == self.bytes,
+            Value::Number(number) => {
+                number.split('E').next().unwrap_or_default().replace('.', "").trim_start_matches('0') == self.digits
+            }
             Value::Array(items) => match &items[..] {
                 [only] if only.as_str() == Some(&self.uuid) || self.matches(only) => true,
                 _ => items.iter().map(as_float).eq(self.bytes.iter().map(|byte| Some(byte.cast_signed().into()))),

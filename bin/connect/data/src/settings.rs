@@ -192,6 +192,9 @@ impl Settings {
         let found = classes.iter().position(|class| *class == given || class.rsplit('.').next() == Some(&given));
         if found.is_none() {
             let remedy = match most_similar(&given, &mut classes.iter().copied()) {
+                _ if classes.iter().any(|class| class.ends_with(&format!("{given}$Key"))) => {
+                    "Add $Key or $Value to it.".to_owned()
+                }
                 Some(class) => format!("Did you mean {class}?"),
                 None => format!("Set it to {}.", alternatives(classes)),
             };
@@ -311,6 +314,8 @@ pub fn is_secret(name: &str, value: &str) -> bool {
     let (name, value) = (name.to_lowercase(), value.to_lowercase());
     let last_word = name.rsplit(['.', '_', '-']).next().unwrap_or_default();
     let has_login = value.contains('@') && (value.contains("://") || ["url", "uri"].contains(&last_word));
+    // The user chooses the alias of a transform, such as `hidePassword`.
+    let name = if name.starts_with("transforms.") || name.starts_with("predicates.") { last_word } else { &name };
     PARTS.iter().any(|part| name.contains(part))
         || ["pass", "pwd", "credentials"].contains(&last_word)
         || most_similar(last_word, &mut ["password"].into_iter()).is_some()

@@ -8,7 +8,7 @@ use crate::{DataError, Field, Schema, Type, Value, json};
 type Members = Vec<(&'static str, Value)>;
 
 pub fn export(schema: &Schema, has_meta_data: bool) -> Result<String, DataError> {
-    Ok(json::text(&Export { has_meta_data, records: Vec::new() }.nullable(schema)?))
+    Ok(json::text(&Export { has_meta_data, namespace: String::new(), records: Vec::new() }.nullable(schema)?))
 }
 
 /// Whether Avro's map can have such keys. If not, the map is an array of records, which has the same bytes.
@@ -18,6 +18,8 @@ fn is_text(keys: &Schema) -> bool {
 
 struct Export {
     has_meta_data: bool,
+    /// That of the record around the present type. Names leave it out.
+    namespace: String,
     /// The full name and the fields of each record so far. Avro defines a name only once.
     records: Vec<(String, Vec<Field>)>,
 }
@@ -57,7 +59,8 @@ impl Export {
         let (mut name, mut number) = (wanted.to_owned(), 1);
         while let Some((_, known)) = self.records.iter().find(|(known, _)| *known == name) {
             if known == fields {
-                return Ok(name.into());
+                let relative = name.rsplit_once('.').filter(|(namespace, _)| *namespace == self.namespace);
+                return Ok(relative.map_or(name.as_str(), |(_, simple)| simple).into());
             }
             number += 1;
             name = format!("{wanted}{number}");
@@ -65,9 +68,12 @@ impl Export {
         self.records.push((name.clone(), fields.to_vec()));
         let (namespace, simple) = name.rsplit_once('.').unwrap_or(("", &name));
         check_name(simple, "set the source's schema.name.adjustment.mode=avro")?;
+        let outer = std::mem::replace(&mut self.namespace, namespace.to_owned());
         let fields = Value::Array(fields.iter().map(|field| self.field(field)).collect::<Result<_, _>>()?);
-        let members =
-            vec![("type", "record".into()), ("name", simple.into()), ("namespace", namespace.into()), ("fields", fields)];
+        let mut members = vec![("type", "record".into()), ("name", simple.into())];
+        members.extend((namespace != outer).then(|| ("namespace", namespace.into())));
+        members.push(("fields", fields));
+        self.namespace = outer;
         Ok(object([members, attributes].concat()))
     }
 

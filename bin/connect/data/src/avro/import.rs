@@ -4,7 +4,7 @@ use super::NAMESPACE;
 use crate::error::quoted;
 use crate::limits::{AVRO_SCHEMA_BYTES_MAX, DEPTH_MAX};
 use crate::logical::{DATE, DECIMAL, TIME, TIMESTAMP};
-use crate::{DataError, Field, Schema, Type, Value, json};
+use crate::{DataError, Field, Schema, Text, Type, Value, json};
 use std::collections::BTreeMap;
 
 /// One use of an Avro type.
@@ -198,7 +198,7 @@ fn described(kind: Type, name: Option<&str>, json: &Value) -> Schema {
         (None, Some(own)) if !is_made_up(name, ".ConnectDefault") => Schema::new(kind).named(own),
         _ => Schema::new(kind),
     };
-    schema = json::described(schema, json, "connect.");
+    schema = json::described(schema.with_parameters(parameters(name, json)), json, "connect.");
     if logical == Some(DECIMAL) {
         let number = |name| json.get(name).and_then(Value::as_i64);
         schema = schema.with_parameter("scale", &number("scale").unwrap_or(0).to_string());
@@ -207,6 +207,19 @@ fn described(kind: Type, name: Option<&str>, json: &Value) -> Schema {
         }
     }
     with_default(schema, json.get("connect.default"))
+}
+
+/// The size of a fixed, or the name and the symbols of an enum.
+fn parameters(name: Option<&str>, json: &Value) -> Vec<(Text, Text)> {
+    match (name, json.get("size"), json.get("symbols")) {
+        (Some(_), Some(size), _) => vec![("connect.fixed.size".into(), size.to_string().into())],
+        (Some(name), _, Some(symbols)) => {
+            let symbols =
+                symbols.items().iter().map(|symbol| (format!("{NAMESPACE}.Enum.{symbol}").into(), symbol.to_string().into()));
+            [(format!("{NAMESPACE}.Enum").into(), name.into())].into_iter().chain(symbols).collect()
+        }
+        _ => Vec::new(),
+    }
 }
 
 /// Takes the default of a scalar, if it fits. A record's bytes have every field, so no value depends on a default.

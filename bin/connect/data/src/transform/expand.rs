@@ -21,9 +21,9 @@ impl Expansion {
         settings.boolean("table.expand.json.payload", false).then_some(Expansion { keeps_nulls, keeps_empty_arrays })
     }
 
-    /// `None` if the text is no JSON object or array, or has no schema. The payload then stays a string.
+    /// `None` if the text is no JSON object, or has no schema. The payload then stays a string.
     pub fn apply(self, name: &str, text: &str) -> Option<Data> {
-        let json = json::parse(text.as_bytes()).ok().filter(|json| matches!(json, Value::Map(_) | Value::Array(_)))?;
+        let json = json::parse(text.as_bytes()).ok().filter(|json| matches!(json, Value::Map(_)))?;
         let schema = self.schema(name, &[&json]).ok()??;
         Some(Data::new(&schema, json::typed(&schema, &json, false).ok()?))
     }
@@ -51,7 +51,8 @@ impl Expansion {
         if items.is_empty() {
             return Ok(self.keeps_empty_arrays.then(|| Schema::new(Type::String).optional()));
         }
-        self.schema(path, &items)?.ok_or(NoSchema).map(Some)
+        let are_objects = items.iter().all(|item| matches!(item, Value::Map(_)));
+        Ok(Some(self.schema(path, &items)?.ok_or(NoSchema)?.with_optional(!are_objects)))
     }
 
     fn fields(self, path: &str, objects: &[&Value]) -> Result<Vec<Field>, NoSchema> {

@@ -114,7 +114,7 @@ impl Unwrap {
             }
             Ok(row.schema().clone().with_fields(fields))
         })?;
-        let values = self.nulls.values(row).chain(mark).chain(added.into_iter().map(|data| data.value));
+        let values = row.values().iter().cloned().chain(mark).chain(added.into_iter().map(|data| data.value));
         Ok(Data::structure(&schema, values.collect::<Vec<_>>()))
     }
 }
