@@ -18,16 +18,16 @@ use ottla_core::security::Operation;
 
 /// The table of settings that Kafka does not have.
 const OWN_SETTINGS: &str = "bin/shell/src/configuration/own.rs";
-/// The tools that read settings of Kafka's clients, or of SQL.
-const TOOLS: [&str; 4] = ["bin/tools/src/kafka/", "bin/client/src/", "bin/service/", "bin/sql/"];
+/// The tools that read settings of Kafka's clients, of Connect or of SQL.
+const TOOLS: [&str; 5] = ["bin/tools/src/kafka/", "bin/connect/", "bin/client/src/", "bin/service/", "bin/sql/"];
 /// The code that writes the metrics.
-const METRICS: [&str; 2] = ["bin/web/src/metrics/", "bin/sql/server/src/"];
+const METRICS: [&str; 3] = ["bin/connect/server/src/", "bin/web/src/metrics/", "bin/sql/server/src/"];
 /// Settings of Kafka's clients that no tool reads.
 const CLIENT_SETTINGS: [&str; 2] = ["processing.guarantee", "transaction.timeout.ms"];
 /// Endings by which a word with dots is a file and no setting.
 const FILE_ENDINGS: [&str; 8] = ["pem", "key", "properties", "toml", "md", "rs", "py", "txt"];
 /// Words with inner capitals that name no API.
-const OTHER_NAMES: &[&str] = &["DumpLogSegments", "JavaScript", "MirrorMaker", "ZooKeeper"];
+const OTHER_NAMES: &[&str] = &["DumpLogSegments", "JavaScript", "MirrorMaker", "OpenSearch", "ZooKeeper"];
 
 /// Names in the README and the book that nothing has.
 #[must_use]

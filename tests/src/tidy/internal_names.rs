@@ -14,6 +14,9 @@ pub const OTHER_LITERALS: &[(&str, &str)] = &[
     ("__admin_client", "a client id"),
     ("__cluster_metadata", "the controller's log, which is no topic"),
     ("__conditional_producer", "a client id"),
+    ("__connect", "headers, and columns of a sink"),
+    ("__debezium", "headers, and a placeholder"),
+    ("__deleted", "a field"),
     ("__dlq.errors.", "headers"),
     ("__emit.interval.ms.", "a setting of Kafka Streams"),
     ("__enable.kstreams.", "a setting of Kafka Streams"),
@@ -24,6 +27,13 @@ pub const OTHER_LITERALS: &[(&str, &str)] = &[
     ("__value_schema_id", "a header"),
     ("_claim_names", "a claim of a token"),
     ("_confluent", "topics of Confluent's products"),
+    ("_doc", "a path of a search engine"),
+    ("_id", "a field of a search engine"),
+    ("_index", "a field of a search engine"),
+    ("_primary_term", "a field of a search engine"),
+    ("_seq_no", "a field of a search engine"),
+    ("_source", "a field of a search engine"),
+    ("_ottla-connect", "keys in Redis"),
 ];
 
 /// Calls that create a topic, a group or a transactional id.
@@ -46,6 +56,7 @@ pub const CREATORS: &[(&str, &str)] = &[
     ("bin/backup/src/backup/job.rs", "the user's `--job`, after `_ottla-backup-`"),
     ("bin/backup/src/target.rs", "the copied cluster"),
     ("bin/client/", "the caller"),
+    ("bin/connect/runtime/src/", "the worker's `Settings::names`, and Connect's name for the group of a sink"),
     ("bin/service/src/commands/", "the server's `Settings::internal_name`"),
     ("bin/service/src/topics.rs", "the user's request, or the server's `Settings::internal_name`"),
     ("bin/sql/runtime/src/", "the query's name, from `Settings::internal_name`"),

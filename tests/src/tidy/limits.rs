@@ -5,9 +5,10 @@ use super::rust_text::{has_word, without_tests};
 use super::{Findings, Tree};
 
 /// The files with limits.
-const FILES: [&str; 5] = [
+const FILES: [&str; 6] = [
     "core/base/src/limits.rs",
     "net/src/limits.rs",
+    "bin/connect/sinks/src/limits.rs",
     "bin/registry/src/limits.rs",
     "bin/sql/engine/src/limits.rs",
     "bin/sql/runtime/src/limits.rs",

@@ -53,8 +53,14 @@ pub const DIRECTIONS: &[(&str, &[&str])] = &[
     ("ottla-sql-server", &["ottla-service", "ottla-sql-flink", "ottla-sql-runtime"]),
     ("ottla-sql-tester", &["ottla-sql-engine", "ottla-system"]),
     ("ottla-sql-cli", &["ottla-sql-tester", "ottla-sql-server"]),
+    ("ottla-connect-data", &["ottla-regex", "ottla-formats"]),
+    ("ottla-connect-runtime", &["ottla-connect-data", "ottla-client-core"]),
+    ("ottla-connect-postgres", &["ottla-connect-runtime"]),
+    ("ottla-connect-sinks", &["ottla-connect-postgres"]),
+    ("ottla-connect-server", &["ottla-service", "ottla-connect-sinks"]),
+    ("ottla-connect-cli", &["ottla-connect-server", "ottla-tools"]),
     ("ottla-backup", &["ottla-store", "ottla-tools"]),
-    ("ottla", &["ottla-sql-cli", "ottla-backup"]),
+    ("ottla", &["ottla-sql-cli", "ottla-connect-cli", "ottla-backup"]),
     ("ottla-jepsen", &["ottla-plan", "ottla-history"]),
     ("ottla-tests", &["ottla-sim"]),
     ("ottla-tasks", &[]),
@@ -75,6 +81,8 @@ pub const RUNTIMES: &[(&str, &[&str])] = &[
             "ottla-backup",
             "ottla-tools",
             "ottla-web",
+            "ottla-connect-cli",
+            "ottla-connect-server",
             "ottla-service",
             "ottla-shell",
             "ottla-store",
@@ -88,7 +96,7 @@ pub const RUNTIMES: &[(&str, &[&str])] = &[
         ],
     ),
     ("madsim", &["ottla-sim", "ottla-tests"]),
-    ("clap", &["ottla", "ottla-backup", "ottla-tools", "ottla-sql-cli", "ottla-sql-tester", "ottla-jepsen"]),
+    ("clap", &["ottla", "ottla-backup", "ottla-tools", "ottla-connect-cli", "ottla-sql-cli", "ottla-sql-tester", "ottla-jepsen"]),
 ];
 
 /// All packages in the build of `package`, itself included. `edges` as in `cargo tree --edges`.
