@@ -11,6 +11,7 @@ mod binary;
 mod broker;
 mod clock;
 mod cluster;
+mod connect;
 mod damage;
 mod dice;
 mod disk;
@@ -75,6 +76,9 @@ enum Command {
     /// Kill brokers and SQL servers, and check that queries count each input once. Needs root.
     #[command(after_help = "Example:\n  cargo jepsen sql --minutes 10")]
     Sql(sql::Sql),
+    /// Kill brokers, Connect workers and PostgreSQL under pgbench, and check the topic and three targets. Needs micromamba.
+    #[command(after_help = "Example:\n  cargo jepsen connect --minutes 10")]
+    Connect(connect::Connect),
     /// Run share consumers under faults, and check each delivery of each record. Needs root.
     #[command(after_help = "Example:\n  cargo jepsen share --minutes 10")]
     Share(share::Share),
@@ -168,6 +172,7 @@ fn main() -> ExitCode {
     let outcome = match Jepsen::parse().command {
         Command::Run(run) => run.run(),
         Command::Sql(sql) => sql.run(),
+        Command::Connect(connect) => connect.run(),
         Command::Share(share) => share.run(),
         Command::Plan { drawing, round } => print_plan(&drawing, round),
         Command::Check { file } => check(&file),
