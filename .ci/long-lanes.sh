@@ -183,7 +183,41 @@ lane_sql_kills() {
   jepsen sql --minutes "${JEPSEN_MINUTES:-10}" --seed "$SEED"
 }
 
-# The book's recipes, with rsyslog, PostgreSQL, Debezium, Chromium and Apache Kafka.
+# Each change is in its topic once, and all targets equal the source, on the event heap and under madsim.
+lane_connect_seeds() {
+  draw_seed
+  SIM_BASE=$SEED SIM_CONNECT_SEEDS=${SIM_CONNECT_SEEDS:-2000} cargo test --locked --test connect_simulation each_change_arrives_once -- --nocapture
+}
+
+# Each known way in which a source can lose a change of PostgreSQL, and each error of a set-up.
+lane_connect_source() { need_connect && need_binary && with_reason python3 tests/lanes/connect_source.py; }
+
+# The sinks with PostgreSQL, Valkey and OpenSearch, also after a restore.
+lane_connect_sinks() { need_connect && need_kcat && need_binary && with_reason python3 tests/lanes/connect_sinks.py; }
+
+# Converters, transforms and REST answers beside Apache's, and records and tables beside Debezium's; needs Java.
+lane_connect_originals() {
+  need_connect
+  need_confluent
+  need_binary
+  local part
+  for part in data rest debezium sinks_debezium; do with_reason "$VENV/bin/python" "tests/lanes/connect_$part.py"; done
+}
+
+# SQL and the console with Ottla's worker and with Apache's; needs Java.
+lane_connect_sql() { need_connect && need_binary && python3 tests/lanes/connect_sql.py; }
+
+# A transaction of ten million rows needs no more memory than one of a million. CONNECT_ROWS changes its size.
+lane_connect_memory() { need_connect && need_binary && python3 tests/lanes/connect_source_memory.py; }
+
+# Kills brokers, workers and databases under pgbench.
+lane_connect_kills() {
+  need_connect
+  draw_seed
+  jepsen connect --minutes "${JEPSEN_MINUTES:-10}" --seed "$SEED"
+}
+
+# The book's recipes and its pages on connectors, with rsyslog, PostgreSQL, OpenSearch, Valkey, Debezium, Chromium and Apache Kafka.
 lane_recipes() {
   need_binary
   with_reason python3 tests/lanes/recipes.py

@@ -41,7 +41,7 @@ class User:
 
     def sql(self, statements: str, *wanted: str, fails: bool = False, output: str = "tabular") -> str:
         printed = clean(call(binary(), "sql", self.server.url, "--output", output, feed=statements, fails=fails))
-        expect(all(part in printed for part in wanted), f"{statements}\nprints none of {wanted}:\n{printed}")
+        expect(all(part in printed for part in wanted), f"{statements}\nlacks one of {wanted}:\n{printed}")
         return printed
 
     def console(self, path: str, method: str = "GET") -> Any:
@@ -119,8 +119,9 @@ def check(kind: type[Worker]) -> None:
         if kind is Worker:
             database.stop()
             expect(user.sees("SHOP", "WAITING")["cause_age_ms"] is not None, "the outage has no age")
-        user.sql(f"DROP CONNECTOR shop; DROP CONNECTOR `{SINK}`; DROP CONNECTOR IF EXISTS shop; SHOW CONNECTORS;",
-                 "Dropped connector SHOP", "does not exist", "There are no connectors", "pg_drop_replication_slot" if kind is Worker else "")
+        user.sql("DROP CONNECTOR shop;", "pg_drop_replication_slot" if kind is Worker else '"drop_connector"', output="json")
+        user.sql(f"DROP CONNECTOR `{SINK}`; DROP CONNECTOR IF EXISTS shop; SHOW CONNECTORS;",
+                 f"Dropped connector {SINK}", "does not exist", "There are no connectors")
         worker.kill()
         user.sql("SHOW CONNECTORS;", "No Connect worker answers", fails=True)
         clean(server.log.read_text() + Path(cluster.brokers[0].log).read_text())
