@@ -18,8 +18,6 @@ pub const REASON_BYTES_MAX: usize = 1_000;
 pub const WARNINGS_MAX: usize = 20;
 /// An answer of the schema registry.
 pub const REGISTRY_ANSWER_BYTES_MAX: usize = 8 << 20;
-/// The calls to the schema registry for one record.
-pub const REGISTRY_CALLS_MAX: usize = 300;
 /// A partition or a registry that is silent for so long has an outage.
 pub const SILENCE_MAX: Duration = Duration::from_secs(30);
 /// The pause between two attempts doubles up to this.

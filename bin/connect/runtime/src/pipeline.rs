@@ -1,7 +1,7 @@
 //! [`Pipeline`]: the converters and transforms between a connector's records and the bytes in a topic.
 
 use crate::bad_record::Fault;
-use crate::limits::{REGISTRY_ANSWER_BYTES_MAX, REGISTRY_CALLS_MAX, SILENCE_MAX};
+use crate::limits::{REGISTRY_ANSWER_BYTES_MAX, SILENCE_MAX};
 use crate::{Error, HttpRequest, Io, Result, Tls};
 use ottla_base::record::Draft;
 use ottla_client_core::{Found, Producer, TopicPartition};
@@ -96,13 +96,13 @@ impl Pipeline {
         Some(self.blame(*part, reason))
     }
 
-    /// Repeats a conversion until it has all that it needs from the schema registry.
+    /// Repeats a conversion until it has all that it needs from the schema registry. The converter limits a schema's references.
     pub(crate) async fn convert<T>(
         &mut self,
         io: &Io,
         attempt: impl Fn(&mut Pipeline) -> Result<T, Unconverted>,
     ) -> Result<Result<T, Fault>> {
-        for _ in 0..REGISTRY_CALLS_MAX {
+        loop {
             match attempt(self) {
                 Ok(converted) => return Ok(Ok(converted)),
                 Err(Unconverted(part, ConvertError::Bad(reason))) => return Ok(Err(self.blame(part, &reason))),
@@ -113,7 +113,6 @@ impl Pipeline {
                 }
             }
         }
-        Ok(Err(self.blame(Part::Value, &format!("it needs more than {REGISTRY_CALLS_MAX} schemas"))))
     }
 
     async fn ask_registry(&mut self, io: &Io, part: Part, request: &RegistryRequest) -> Result<Option<Fault>> {

@@ -69,6 +69,9 @@ impl Wire {
         self.travel().await?;
         let path = format!("/{}", request.url.splitn(4, '/').nth(3).unwrap_or_default());
         let response = self.server().http(request.method, &path, request.body);
+        if response.body.len() > request.answer_bytes_max {
+            return Err(Error::Outage("the answer is too long".into()));
+        }
         self.may_break("lost answers of databases").map(|()| response)
     }
 }

@@ -8,11 +8,11 @@ use ottla_connect_runtime::limits::LINE_BYTES_MAX;
 use serde_json::json;
 use std::collections::BTreeSet;
 
-const SOURCE: &str = "connector.class=FileStreamSource file=in topic=lines";
+pub const SOURCE: &str = "connector.class=FileStreamSource file=in topic=lines";
 const SINK: &str = "connector.class=FileStreamSink file=out topics=lines";
 
 impl Story {
-    async fn append(&self, path: &str, bytes: &[u8]) {
+    pub async fn append(&self, path: &str, bytes: &[u8]) {
         self.cluster.files.borrow_mut().entry(path.to_owned()).or_default().extend(bytes);
         self.wait().await;
     }

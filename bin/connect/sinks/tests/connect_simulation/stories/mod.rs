@@ -1,7 +1,8 @@
-//! Single situations, each with one broker and one connector.
+//! Single situations of one connector.
 
 mod bad_records;
 mod files;
+mod limits;
 mod positions;
 mod probe;
 mod settings;
@@ -93,16 +94,18 @@ impl Story {
     }
 
     async fn produce_to(&self, topic: &str, partition: i32, words: &str) {
+        let draft =
+            Draft { timestamp: self.cluster.it.agenda.unix_ms(), key: None, value: None, headers: &[(b"own", Some(b"header"))] };
+        let records = words.split(' ').map(str::as_bytes).map(|word| Draft { key: word.get(..1), value: Some(word), ..draft });
+        self.send(Settings::default(), topic, partition, &Vec::from_iter(records)).await;
+    }
+
+    /// A transaction stays open.
+    async fn send(&self, settings: Settings, topic: &str, partition: i32, records: &[Draft<'_>]) {
         self.cluster.create(topic, &TopicShape::default()).await.unwrap();
-        let (mut producer, timestamp) = (Producer::new(Settings::default()), self.cluster.it.agenda.unix_ms());
-        for word in words.split(' ') {
-            let record = Draft {
-                timestamp,
-                key: word.as_bytes().get(..1),
-                value: Some(word.as_bytes()),
-                headers: &[(b"own", Some(b"header"))],
-            };
-            producer.add(TopicPartition::new(&topic.into(), partition), &record).unwrap();
+        let mut producer = Producer::new(settings);
+        for record in records {
+            producer.add(TopicPartition::new(&topic.into(), partition), record).unwrap();
         }
         Machines::new(&self.cluster.it, SOURCE).run(|exchange| producer.poll_flush(exchange)).await.unwrap();
         self.wait().await;

@@ -63,7 +63,7 @@ impl Sink for Probe {
         let words = Vec::from_iter(records.iter().map(|it| it.record.value.value.as_str().unwrap()));
         let outcome = TARGET.with_borrow_mut(|target| {
             if words.iter().any(|word| word.contains('!') && !target.mended.contains(word)) {
-                return Ok(Outcome::Refused("too loud".into()));
+                return Ok(Outcome::Refused("too loud".repeat(words.concat().matches('!').count())));
             }
             if target.checkpoint.as_deref() != swap.expected {
                 return Err(Error::Outage("the target has changed".into()));
