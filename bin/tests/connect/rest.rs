@@ -86,3 +86,25 @@ fn a_worker_with_a_wrong_or_unsafe_setting_does_not_start() {
         assert!(!output.status.success() && String::from_utf8_lossy(&output.stderr).contains(remedy), "{output:?}");
     }
 }
+
+/// The connectors come through the command topic, because a request would need their database.
+#[test]
+fn other_connectors_keep_their_slots_and_their_number_has_a_limit() {
+    let broker = broker("connect-others");
+    let database =
+        format!("database.hostname=127.0.0.1 database.port={} database.user=a database.dbname=a", crate::broker::free_port());
+    let shop = with(json!({ "connector.class": "PostgresConnector", "plugin.name": "pgoutput", "topic.prefix": "a" }), &database);
+    let entries = (0..WORKER_CONNECTORS_MAX).map(|number| {
+        let config = if number == 0 { shop.clone() } else { json!({}) };
+        let definition = json!({ "name": number.to_string(), "config": config, "reads": [], "writes": [] });
+        format!("ottla-connect/1|{}\n", json!({ "connector": { "state": "PAUSED", "definition": definition } }))
+    });
+    broker.print(&["topic", "create", COMMAND_TOPIC, "--partitions", "1"]);
+    broker.feed(&["produce", COMMAND_TOPIC, "--key-separator", "|"], &String::from_iter(entries));
+    let worker = Worker::start(&broker, &[]);
+    refused(&worker.api.put("twin", &with(shop.clone(), "slot.name=debezium")), 400, "Another connector has this slot");
+    refused(&worker.api.put("0", &shop), 400, "can't be reached");
+    refused(&worker.api.put("in", &source("in", "a")), 400, "another group.id");
+    assert_eq!(worker.api.ask("DELETE", "0").status, 204);
+    worker.api.create("in", &source("in", "a"));
+}

@@ -29,7 +29,7 @@ impl Providers {
         Providers { settings: settings.iter().map(entry).collect(), variables }
     }
 
-    /// Reads the files anew at each call.
+    /// Reads the files again at each call.
     pub fn resolve(&self, config: &Config) -> Result<Config, Vec<Problem>> {
         if let Some(name) = config.keys().find(|name| is_provider_setting(name)) {
             return Err(vec![Problem::new(name, format!("Remove this setting. {REMEDY}"))]);

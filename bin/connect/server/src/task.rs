@@ -110,7 +110,7 @@ impl Task {
         let mut report = lock(&self.slot.report);
         let started = CONNECT.spawn("task", move || task.live(&held));
         report.failure = started.err().map(|error| format!("the task's thread can't start: {error}"));
-        report.status.is_open = false;
+        (report.status.is_open, report.status.outage) = (false, None);
         hold
     }
 

@@ -2,11 +2,12 @@
 
 use crate::access::operations;
 use crate::host::{TaskHost, at_once, operation_of, refuse_internal};
-use crate::loaded::{CLASS, Loaded};
+use crate::loaded::{CLASS, Loaded, class_of};
 use crate::metastore::Definition;
 use crate::worker::Worker;
 use ottla_client::protocol::ErrorCode;
-use ottla_connect_data::{Config, Problem, Report};
+use ottla_connect_data::{Config, Problem, Report, Settings};
+use ottla_connect_postgres::POSTGRES_SOURCE;
 use ottla_connect_runtime::{Access, Connector, Findings};
 use ottla_core::security::{Operation, ResourceType};
 use ottla_service::error::{Code, Error};
@@ -54,6 +55,10 @@ impl Validation {
     }
 
     fn check(&mut self, worker: &Arc<Worker>, user: &User, connector: &Connector, loaded: &Loaded) -> Result<(), Error> {
+        if let Some(problem) = taken_slot(worker, &self.definition) {
+            self.report.problems.push(problem);
+            return Ok(());
+        }
         // A user without the rights must not make the worker connect anywhere, as far as the settings tell the topics.
         self.add_topics(worker, user, connector.rights(&Findings::default()))?;
         let without_author = Definition { author: None, ..self.definition.clone() };
@@ -79,6 +84,22 @@ impl Validation {
         }
         Ok(())
     }
+}
+
+/// Two sources with one slot would take changes from each other. PostgreSQL knows of the other one only while that runs.
+pub fn taken_slot(worker: &Worker, definition: &Definition) -> Option<Problem> {
+    let slot_of = |definition: &Definition| {
+        class_of(&definition.config).filter(|class| class.name == POSTGRES_SOURCE.name)?;
+        let mut settings = Settings::new(&worker.settings.providers.resolve(&definition.config).ok()?);
+        let parts = [("database.hostname", ""), ("database.port", "5432"), ("slot.name", "debezium")];
+        Some(parts.map(|(name, default)| settings.text(name, default).to_lowercase().replace("127.0.0.1", "localhost")))
+    };
+    let (slot, metastore) = (slot_of(definition)?, worker.node.metastore());
+    let mut others = metastore.connectors.values().map(|other| &other.definition).filter(|other| other.name != definition.name);
+    let is_taken = others.any(|other| slot_of(other).as_ref() == Some(&slot));
+    is_taken.then(|| {
+        Problem::new("slot.name", "Another connector has this slot. Choose another slot.name, or delete that connector.")
+    })
 }
 
 /// Both the user and the worker need the right.

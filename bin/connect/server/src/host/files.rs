@@ -1,4 +1,4 @@
-//! [`Folders`]: the only places where connectors read and write files. Each use follows the links of its path anew.
+//! [`Folders`]: the only places where connectors read and write files. Each use follows the links of its path again.
 
 use ottla_connect_runtime::{Access, Error, FilePart, Result};
 use rustix::fs::{Mode, OFlags};

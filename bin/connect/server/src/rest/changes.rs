@@ -7,7 +7,7 @@ use crate::loaded::{CLASS, class_of};
 use crate::metastore::{Definition, Entry, Stored, Target};
 use crate::secrets;
 use crate::task::Report;
-use crate::validation::Validation;
+use crate::validation::{Validation, taken_slot};
 use crate::worker::Reservation;
 use hyper::StatusCode;
 use hyper::header::LOCATION;
@@ -38,7 +38,7 @@ impl Call {
     }
 
     pub(super) fn log(&self, name: &str, event: &str) {
-        info!(self.worker.node.log, "{}", event; "connector" => name, "user" => self.user.name.as_deref().map(printable));
+        info!(self.worker.node.log, "{}", event; "connector" => name, "user" => printable(self.user.name.as_deref().unwrap_or("ANONYMOUS")));
     }
 
     /// Another worker may have been active since the request has read the connector. Then it must begin again.
@@ -96,17 +96,7 @@ fn save(call: &Call, name: &str, mut config: Config, old: Option<&Stored>, state
     let (mut definition, mut warnings) = Validation::run(&call.worker, &call.user, name, config)?.accepted()?;
     warnings.extend(admit(call, &mut definition)?);
     let mut answer = views::info(&definition, state);
-    {
-        let _adding = lock(&call.worker.adding);
-        let writer = call.writer_for(name, old)?;
-        if old.is_none() && call.worker.node.metastore().connectors.len() >= WORKER_CONNECTORS_MAX {
-            let full = format!(
-                "These workers have {WORKER_CONNECTORS_MAX} connectors. Delete one, or start workers with another group.id."
-            );
-            return Err(Code::BadRequest.error(full));
-        }
-        call.worker.node.commit(&writer, &Entry::Connector { state, definition })?;
-    }
+    store(call, definition, old, state)?;
     call.log(name, if old.is_some() { "the connector has new settings" } else { "the connector is created" });
     warnings.iter().for_each(|warning| warn!(call.worker.node.log, "{}", printable(warning); "connector" => name));
     if !warnings.is_empty() {
@@ -116,6 +106,21 @@ fn save(call: &Call, name: &str, mut config: Config, old: Option<&Stored>, state
     let location = format!("/connectors/{}", url::encode(name)).try_into().ok().filter(|_| old.is_none());
     location.into_iter().for_each(|location| _ = response.headers_mut().insert(LOCATION, location));
     Ok(response)
+}
+
+/// Commits a valid definition, unless other connectors have left no room for it meanwhile.
+fn store(call: &Call, definition: Definition, old: Option<&Stored>, state: Target) -> Result<(), Error> {
+    let _adding = lock(&call.worker.adding);
+    let writer = call.writer_for(&definition.name, old)?;
+    if old.is_none() && call.worker.node.metastore().connectors.len() >= WORKER_CONNECTORS_MAX {
+        let full =
+            format!("These workers have {WORKER_CONNECTORS_MAX} connectors. Delete one, or start workers with another group.id.");
+        return Err(Code::BadRequest.error(full));
+    }
+    if let Some(problem) = taken_slot(&call.worker, &definition) {
+        return Err(Code::BadRequest.error(problem));
+    }
+    call.worker.node.commit(&writer, &Entry::Connector { state, definition }).map(drop)
 }
 
 /// Chooses how the worker will check the author's rights. Returns a warning.
