@@ -5,7 +5,8 @@ use super::rust_text::{has_word, without_tests};
 use super::{Findings, Tree};
 
 /// The files with limits.
-const FILES: [&str; 6] = [
+const FILES: [&str; 7] = [
+    "bin/connect/runtime/src/limits.rs",
     "core/base/src/limits.rs",
     "net/src/limits.rs",
     "bin/connect/sinks/src/limits.rs",
