@@ -3,3 +3,4 @@
 mod script;
 mod session;
 mod source;
+mod types;
