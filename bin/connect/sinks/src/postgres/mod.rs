@@ -7,6 +7,7 @@ mod checkpoint;
 mod login;
 mod names;
 mod options;
+mod rounding;
 mod row;
 mod statement;
 mod table;
@@ -37,6 +38,8 @@ const SETTINGS: &str = "SELECT set_config('idle_in_transaction_session_timeout',
 const BAD_ROW: [&str; 7] = ["22", "23", "27", "44", "54", "P0", "42601"];
 /// The same for a new table or column. There, a violated constraint means that another session has been faster.
 const BAD_DEFINITION: [&str; 3] = ["22", "54", "42601"];
+/// This one refuses every row.
+const SEQUENCE_AT_ITS_END: &str = "2200H";
 
 pub(crate) fn build(settings: &mut Settings) -> Box<dyn SinkConnector> {
     Box::new(PostgresConnector(Rc::new(Options::read(settings))))
@@ -100,6 +103,20 @@ fn outage(error: &ServerError) -> Error {
 
 fn missing_table(table: &TableName) -> String {
     format!("The table {table} does not exist. Create it, change {FORMAT}, or set schema.evolution=basic")
+}
+
+/// The records that lack a value and have found no row. One whose row the batch deletes later does no harm.
+fn without_their_rows(written: &[(usize, &Row)], answers: &[Answer]) -> BadRecords {
+    let mut bad = BadRecords::new();
+    for (place, (&(index, row), answer)) in written.iter().zip(answers).enumerate() {
+        if let Some(lacking) = row.unchanged.first()
+            && answer.count() == 0
+            && !written[place..].iter().any(|(_, later)| later.deletes(row))
+        {
+            bad.push((index, nothing_to_keep(&lacking.column)));
+        }
+    }
+    bad
 }
 
 fn plain(sql: impl Into<String>) -> Statement {
@@ -191,10 +208,7 @@ impl PostgresSink {
         }
         abort_for(bad)?;
         let answers = self.run_for_records(&statements, &BAD_ROW).await?;
-        let missed = written.iter().zip(answers).filter(|(_, answer)| answer.count() == 0);
-        abort_for(
-            missed.filter_map(|((index, row), _)| Some((*index, nothing_to_keep(&row.unchanged.first()?.column)))).collect(),
-        )?;
+        abort_for(without_their_rows(&written, &answers))?;
         // A deferred constraint fails only here.
         self.run_for_records(&[plain("COMMIT")], &BAD_ROW).await.map(drop)
     }
@@ -234,7 +248,7 @@ impl PostgresSink {
     /// With one of `bad_codes`, some record is bad.
     async fn run_for_records(&mut self, statements: &[Statement], bad_codes: &[&str]) -> Result<Vec<Answer>, Abort> {
         self.try_run(statements).await?.map_err(|error| {
-            if bad_codes.iter().any(|start| error.code.starts_with(start)) {
+            if error.code != SEQUENCE_AT_ITS_END && bad_codes.iter().any(|start| error.code.starts_with(start)) {
                 Abort::BadRecords(Outcome::Refused(shortened(&error.to_string()).to_owned()))
             } else {
                 Abort::Failure(outage(&error))

@@ -40,6 +40,12 @@ impl Row {
         self.key.iter().chain(&self.others).chain(&self.unchanged)
     }
 
+    /// Whether it deletes the other one.
+    pub fn deletes(&self, other: &Row) -> bool {
+        let has_its_key = || self.key.iter().map(|cell| &cell.value).eq(other.key.iter().map(|cell| &cell.value));
+        self.operation == Operation::Delete && self.table == other.table && has_its_key()
+    }
+
     fn check_columns(&self) -> Result<(), DataError> {
         let mut seen = BTreeSet::from(SYSTEM_COLUMNS);
         if let Some(Cell { column, .. }) = self.cells().find(|cell| !seen.insert(&cell.column)) {

@@ -3,7 +3,7 @@
 use super::options::InsertMode;
 use super::row::{Cell, Operation, Row};
 use super::table::Table;
-use super::{text, types};
+use super::{rounding, text, types};
 use ottla_connect_data::DataError;
 use ottla_connect_postgres::{Statement, quote_identifier};
 
@@ -25,6 +25,10 @@ fn parameter(row: &Row, table: &Table, cell: &Cell) -> Result<Option<String>, Da
         return Ok(None);
     }
     let text = text::of(&cell.schema, &cell.value, &column.type_name).map_err(|error| error.in_field(&cell.column))?;
+    if let Some(wider) = rounding::wider_type(&column.type_name, column.modifier, &text) {
+        let change = format!("ALTER TABLE {} ALTER COLUMN {} TYPE {wider}", row.table, quote_identifier(&cell.column));
+        return Err(DataError(format!("a column would round the record's value. Widen it, as in: {change}")));
+    }
     Ok(Some(text))
 }
 

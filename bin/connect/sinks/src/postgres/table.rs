@@ -9,15 +9,19 @@ use std::collections::BTreeMap;
 
 const DESCRIBE: &str = "\
     SELECT c.relkind IN ('r', 'p', 'v', 'f') AND c.relnamespace::regnamespace::text NOT IN ('pg_catalog', 'information_schema'), \
-    a.attname, format_type(coalesce(nullif(t.typbasetype, 0), t.oid), NULL), a.attgenerated <> '' \
+    a.attname, coalesce(format_type(item.typbasetype, NULL) || '[]', format_type(coalesce(nullif(t.typbasetype, 0), t.oid), NULL)), \
+    a.attgenerated <> '', greatest(a.atttypmod, t.typtypmod) \
     FROM pg_class c LEFT JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped \
-    LEFT JOIN pg_type t ON t.oid = a.atttypid WHERE c.oid = to_regclass($1)";
+    LEFT JOIN pg_type t ON t.oid = a.atttypid LEFT JOIN pg_type item ON item.oid = t.typelem AND item.typtype = 'd' \
+    WHERE c.oid = to_regclass($1)";
 
 pub(super) struct Column {
     /// Without a length, such as `character varying[]`. A domain has that of its base.
     pub type_name: String,
     /// Whether PostgreSQL computes its values.
     pub is_generated: bool,
+    /// PostgreSQL's number for a length or a scale.
+    pub modifier: Option<usize>,
 }
 
 pub(super) struct Table {
@@ -34,7 +38,10 @@ impl Table {
     /// From the answer to [`Table::describe`]. `None` if there is no such table.
     pub fn of(answer: &Answer) -> Option<Table> {
         let columns = answer.rows.iter().filter_map(|row| {
-            Some((row.get(1)?.to_owned(), Column { type_name: row.text(2).to_owned(), is_generated: row.flag(3) }))
+            Some((
+                row.get(1)?.to_owned(),
+                Column { type_name: row.text(2).to_owned(), is_generated: row.flag(3), modifier: row.parse(4).ok() },
+            ))
         });
         Some(Table { takes_rows: answer.rows.first()?.flag(0), columns: columns.collect() })
     }

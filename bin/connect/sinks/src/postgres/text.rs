@@ -1,7 +1,7 @@
 //! A value as the text from which PostgreSQL reads a column. It travels as a parameter.
 
 use super::time::{self, Temporal};
-use super::types::{self, BITS, JSON, POINT, ZONED_TIMESTAMP};
+use super::types::{self, BITS, ISO_DATE, ISO_TIMESTAMP, JSON, POINT, ZONED_TIMESTAMP};
 use crate::document::Encoding;
 use ottla_connect_data::{Data, DataError, Schema, Type, Value, json, logical};
 
@@ -16,12 +16,16 @@ pub(super) fn of(schema: &Schema, value: &Value, column: &str) -> Result<String,
     let text = match (schema.name().unwrap_or_default(), value, column) {
         (JSON, Value::String(text), "hstore") => hstore(&Data::schemaless(json::parse(text.as_bytes())?))?.ok_or_else(misfit)?,
         (_, Value::Map(_), "hstore") => hstore(&Data::new(schema, value.clone()))?.ok_or_else(misfit)?,
-        (ZONED_TIMESTAMP, Value::String(text), _) if is_temporal => time::from_iso(text).unwrap_or_else(|| text.to_string()),
+        (ZONED_TIMESTAMP | ISO_TIMESTAMP | ISO_DATE, Value::String(text), _) if is_temporal => {
+            time::from_iso(text).unwrap_or_else(|| text.to_string())
+        }
         (POINT, Value::Struct(_), "point") => {
             let (x, y) = value.get("x").zip(value.get("y")).ok_or_else(misfit)?;
             format!("({x},{y})")
         }
         (_, Value::Bytes(bytes), "bytea") => hex(bytes),
+        (_, Value::String(text), "numeric") => text.replace("POSITIVE_", "").replace("NEGATIVE_", "-"),
+        (BITS, Value::Bytes(bytes), "bit varying") => bits(bytes, None),
         (BITS, Value::Bytes(bytes), _) => bits(bytes, types::bit_count(schema)),
         // PostgreSQL would take these, and store something else.
         (_, Value::Bytes(_), _) | (_, _, "bytea") => return Err(misfit()),
@@ -63,10 +67,12 @@ fn bits(bytes: &[u8], count: Option<usize>) -> String {
 }
 
 fn array(schema: &Schema, items: &[Value], column: &str) -> Result<String, DataError> {
+    let item_type = column.strip_suffix("[]").unwrap_or(column);
     let item = |value: &Value| match (value, schema.kind()) {
         (Value::Null, _) => Ok("NULL".to_owned()),
-        (_, Type::Array(_)) => of(schema, value, column),
-        (_, _) => of(schema, value, column.trim_end_matches("[]")).map(|text| in_quotes(&text)),
+        // A further dimension has no quotes, but an item of a domain has.
+        (_, Type::Array(_)) if !item_type.ends_with("[]") => of(schema, value, column),
+        (_, _) => of(schema, value, item_type).map(|text| in_quotes(&text)),
     };
     Ok(format!("{{{}}}", items.iter().map(item).collect::<Result<Vec<_>, _>>()?.join(",")))
 }

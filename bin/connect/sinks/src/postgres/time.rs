@@ -7,9 +7,6 @@ use ottla_connect_data::{Schema, logical};
 const SECONDS_PER_DAY: i64 = 86_400;
 /// The calendar repeats after 400 years.
 const DAYS_PER_ERA: i64 = 146_097;
-/// Debezium's numbers for `infinity` and `-infinity`, in any unit.
-const TIMESTAMP_INFINITIES: [i64; 2] = [9_223_372_036_825_200_000, -9_223_372_036_832_400_000];
-const DATE_INFINITIES: [i64; 2] = [-2_147_472_692, -2_147_472_691];
 
 /// Times have the number of digits after the second.
 #[derive(Clone, Copy)]
@@ -46,16 +43,21 @@ impl Temporal {
 
     /// `None` if the number is no such time.
     pub fn text(self, number: i64) -> Option<String> {
-        let infinity =
-            |ends: [i64; 2]| ends.iter().position(|&end| end == number).map(|end| ["infinity", "-infinity"][end].into());
-        match self {
-            Temporal::Date => infinity(DATE_INFINITIES).or_else(|| date(number, "")),
-            Temporal::Time(digits) => (number >= 0).then(|| clock(number, digits)),
-            Temporal::Timestamp(digits) => infinity(TIMESTAMP_INFINITIES).or_else(|| {
+        // Debezium's numbers for infinite times differ between units and releases.
+        match (self, number) {
+            (Temporal::Date, 2_146_033_979 | -2_147_472_692) | (Temporal::Timestamp(_), i64::MAX | 9_223_372_036_825_200_000) => {
+                Some("infinity".into())
+            }
+            (Temporal::Date, -2_147_472_691) | (Temporal::Timestamp(_), i64::MIN | -9_223_372_036_832_400_000) => {
+                Some("-infinity".into())
+            }
+            (Temporal::Date, _) => date(number, ""),
+            (Temporal::Time(digits), _) => (number >= 0).then(|| clock(number, digits)),
+            (Temporal::Timestamp(digits), _) => {
                 let day = SECONDS_PER_DAY * 10_i64.pow(digits);
                 date(number.div_euclid(day), &format!(" {}", clock(number.rem_euclid(day), digits)))
-            }),
-            Temporal::Microseconds => Some(format!("{number} microseconds")),
+            }
+            (Temporal::Microseconds, _) => Some(format!("{number} microseconds")),
         }
     }
 }
@@ -76,8 +78,12 @@ fn with_year(year: i64, rest: &str) -> String {
     if year > 0 { format!("{year:04}{rest}") } else { format!("{:04}{rest} BC", 1 - year) }
 }
 
-/// A time of ISO 8601, whose year may have a sign or be 0, as PostgreSQL reads it.
+/// A time of ISO 8601, whose year may have a sign or be 0, as PostgreSQL reads it. Debezium has four years for infinity.
 pub(super) fn from_iso(text: &str) -> Option<String> {
     let (year, rest) = text.split_at(1 + text.get(1..)?.find('-')?);
-    Some(with_year(year.parse::<i32>().ok()?.into(), rest))
+    Some(match year.parse::<i32>().ok()? {
+        5_877_611 | 292_278_994 => "infinity".into(),
+        -5_877_611 | -292_275_055 => "-infinity".into(),
+        year => with_year(year.into(), rest),
+    })
 }

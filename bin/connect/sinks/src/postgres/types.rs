@@ -3,10 +3,12 @@
 use super::time::Temporal;
 use ottla_connect_data::{Schema, Type, logical};
 
-pub(super) const BITS: &str = "io.debezium.data.Bits";
+pub(super) const BITS: &str = logical::BITS;
 pub(super) const POINT: &str = "io.debezium.data.geometry.Point";
 pub(super) const JSON: &str = "io.debezium.data.Json";
 pub(super) const ZONED_TIMESTAMP: &str = "io.debezium.time.ZonedTimestamp";
+pub(super) const ISO_TIMESTAMP: &str = "io.debezium.time.IsoTimestamp";
+pub(super) const ISO_DATE: &str = "io.debezium.time.IsoDate";
 
 /// PostgreSQL's limit for `bit(N)`.
 const BITS_MAX: usize = 83_886_080;
@@ -22,7 +24,10 @@ pub(super) fn of(schema: &Schema) -> String {
         (POINT, _) => "point",
         (JSON, _) => "json",
         (ZONED_TIMESTAMP, _) => "timestamp(6) with time zone",
-        ("io.debezium.time.ZonedTime", _) => "time with time zone",
+        (ISO_TIMESTAMP, _) => "timestamp(6)",
+        (ISO_DATE, _) => "date",
+        ("io.debezium.time.IsoTime", _) => "time(6)",
+        ("io.debezium.time.ZonedTime", _) => "time(6) with time zone",
         ("io.debezium.time.Interval", _) => "interval",
         ("io.debezium.data.Uuid", _) => "uuid",
         ("io.debezium.data.Xml", _) => "xml",

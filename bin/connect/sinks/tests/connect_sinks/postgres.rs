@@ -10,9 +10,9 @@ use ottla_connect_sinks::limits::{COLUMNS_MAX, NAME_BYTES_MAX, QUOTED_BYTES_MAX}
 use std::sync::mpsc::channel;
 
 const SETTINGS: &str = "connection.url=jdbc:postgresql://db.invalid/copy?sslmode=disable connection.username=u insert.mode=upsert \
-    primary.key.mode=record_key primary.key.fields=id";
+    primary.key.mode=record_key primary.key.fields=id delete.enabled=true";
 
-/// Each table has the column `id` and one more. `answer` gives the count or the error of a statement.
+/// Each table has the column `id` and one more, as `TYPE` or `TYPE/MODIFIER`. `answer` gives the count or the error of a statement.
 /// Also returns the statements after the look at the catalog, each followed by its parameters.
 fn write(
     column: [&'static str; 2],
@@ -23,7 +23,10 @@ fn write(
     let peer = Peer::stream(move |bytes| {
         wire.answer(bytes, &mut |sql, parameters| {
             log.send(Vec::from_iter([sql.to_owned()].into_iter().chain(parameters.iter().flatten().cloned()))).unwrap();
-            let columns = [["id", "integer"], column].map(|[name, kind]| ["t", name, kind, "f"].map(String::from).into());
+            let columns = [["id", "integer"], column].map(|[name, kind]| {
+                let (kind, modifier) = kind.split_once('/').unwrap_or((kind, "-1"));
+                ["t", name, kind, "f", modifier].map(String::from).into()
+            });
             Ok((if sql.contains("pg_class") { columns.into() } else { Vec::new() }, format!("DONE {}", answer(sql)?)))
         })
     });
@@ -59,7 +62,7 @@ fn values_get_the_text_of_their_column() {
         ("time without time zone", time("MicroTime", 86_400_000_000), "24:00:00.000000"),
         ("timestamp without time zone", time("Timestamp", -1), "1969-12-31 23:59:59.999"),
         ("timestamp without time zone", time("MicroTimestamp", 9_223_372_036_825_200_000), "infinity"),
-        ("timestamp without time zone", time("NanoTimestamp", i64::MIN), "1677-09-21 00:12:43.145224192"),
+        ("timestamp without time zone", time("NanoTimestamp", i64::MIN + 1), "1677-09-21 00:12:43.145224193"),
         ("bigint", time("MicroTimestamp", 5), "5"),
         ("timestamp with time zone", named("io.debezium.time.ZonedTimestamp", "-0043-03-15T12:00Z"), "0044-03-15T12:00Z BC"),
         ("hstore", named("io.debezium.data.Json", r#"{"a\"":null,"b":"=>"}"#), r#""a\""=>NULL,"b"=>"=>""#),
@@ -99,7 +102,8 @@ fn a_record_that_would_land_elsewhere_is_bad() {
 fn a_placeholder_needs_its_row() {
     let records = [row("t", &["a"], &Data::string(PLACEHOLDER))];
     assert_eq!(write(["a", "text"], &records, |_| Ok(1)).1, [r#"SELECT FROM "t" WHERE "id" = $1"#, "7", "COMMIT"]);
-    assert_eq!(bad(write(["a", "text"], &records, |sql| Ok(sql.starts_with("UPDATE").into())).0, "REPLICA IDENTITY FULL"), [0]);
+    let records = [records[0].clone(), Record { value: Data::default(), ..records[0].clone() }, records[0].clone()];
+    assert_eq!(bad(write(["a", "text"], &records, |sql| Ok(sql.starts_with("UPDATE").into())).0, "REPLICA IDENTITY FULL"), [2]);
 }
 
 #[test]
@@ -111,11 +115,37 @@ fn only_an_error_of_a_row_makes_a_record_bad() {
     for (verb, code) in [("INSERT", "22001"), ("INSERT", "P0001"), ("COMMIT", "23503")] {
         assert!(matches!(fail(verb, code), Ok(Outcome::Refused(_))), "{code}");
     }
-    for (verb, code) in [("INSERT", "40P01"), ("INSERT", "53100"), ("INSERT", "42501"), ("INSERT", "42P10"), ("UPDATE", "23514")]
-    {
+    for (verb, code) in [
+        ("INSERT", "40P01"),
+        ("INSERT", "53100"),
+        ("INSERT", "2200H"),
+        ("INSERT", "42501"),
+        ("INSERT", "42P10"),
+        ("UPDATE", "23514"),
+    ] {
         assert_outage(fail(verb, code), code);
     }
     let (outcome, sent) = write(["a", "text"], &records, |_| Ok(0));
     assert_outage(outcome, "other offsets");
     assert!(sent.is_empty());
+}
+
+#[test]
+fn no_column_drops_a_part_of_a_value() {
+    for (column, kept, rounded) in [
+        ("numeric/655366", "-1.230", "1.234"),
+        ("numeric/655366", "1.234567891E7", "1.0E-5"),
+        ("numeric/657410", "1200.0", "1230"),
+        ("numeric[]/655366", r#"{"NaN",NULL,"0.000"}"#, r#"{"1","0.001"}"#),
+        ("money", "0.01", "0.001"),
+        ("real", "0.10000000149011612", "16777217"),
+        ("real", "0.1", "0.123456789"),
+        ("double precision", "-Infinity", "9007199254740993"),
+        ("double precision", "19.90", "0.12345678901234567890123"),
+        ("date", "2020-01-02 00:00:00.000", "2020-01-02 10:00:00.000"),
+        ("timestamp with time zone/3", "2020-01-02T03:04:05.123000Z", "2020-01-02T03:04:05.1234Z"),
+    ] {
+        let records = [kept, rounded].map(|text| row("t", &["a"], &Data::string(text)));
+        assert_eq!(bad(write(["a", column], &records, |_| Ok(1)).0, "would round"), [1], "{column}");
+    }
 }
