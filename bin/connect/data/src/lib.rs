@@ -26,6 +26,7 @@ pub mod logical;
 mod record;
 mod schema;
 pub mod settings;
+mod size;
 mod text;
 mod transform;
 mod value;

@@ -15,6 +15,8 @@ pub const TIME: &str = "org.apache.kafka.connect.data.Time";
 pub const TIMESTAMP: &str = "org.apache.kafka.connect.data.Timestamp";
 /// A struct of `scale` and `value`.
 pub const VARIABLE_DECIMAL: &str = "io.debezium.data.VariableScaleDecimal";
+/// Bytes: the lowest bits come first. The parameter `length` counts them.
+pub const BITS: &str = "io.debezium.data.Bits";
 
 /// A required decimal.
 #[must_use]

@@ -6,6 +6,8 @@ use std::time::Duration;
 pub const BATCH_BYTES_MAX: usize = 4 << 20;
 /// A batch with so many records is full.
 pub const BATCH_RECORDS_MAX: usize = 10_000;
+/// A sink's record that its schema expands beyond this is bad. A batch with so many expanded bytes is full.
+pub const EXPANDED_BYTES_MAX: usize = 128 << 20;
 /// The partitions of one sink. Each takes about 100 bytes of its checkpoint.
 pub const PARTITIONS_MAX: usize = 2_000;
 /// The topics of one source. Each commit stores their ids.

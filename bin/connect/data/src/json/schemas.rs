@@ -78,7 +78,8 @@ fn read_schema(json: &Value, typing: &mut Typing) -> Result<Schema, DataError> {
     let schema = described(Schema::new(kind), json, "").with_optional(json.get("optional") == Some(&Value::Boolean(true)));
     schema.check_names()?;
     let default = json.get("default").map(|default| typing.value(&schema, default)).transpose()?;
-    Ok(schema.with_default(default.unwrap_or_default()))
+    let default = typing.counted(&schema, default.unwrap_or_default())?;
+    Ok(schema.with_default(default))
 }
 
 fn scalar(name: &str) -> Result<Type, DataError> {

@@ -54,8 +54,13 @@ impl Typing {
             Value::Null if schema.is_optional() => Ok(Value::Null),
             Value::Null => Err(misfit(schema, &Value::Null)),
             // The default is shared here, but a sink writes each use of it.
-            default => self.allowance.take(schema.json().len() / size_of::<Value>()).map(|()| default.clone()),
+            default => self.counted(schema, default.clone()),
         }
+    }
+
+    /// Counts a default by its expanded size.
+    pub fn counted(&mut self, schema: &Schema, default: Value) -> Result<Value, DataError> {
+        self.allowance.take(crate::size::bytes(Some(schema), &default) / size_of::<Value>()).map(|()| default)
     }
 
     fn map(&mut self, keys: &Schema, values: &Schema, json: &Value) -> Result<Value, DataError> {

@@ -85,3 +85,13 @@ fn a_short_avro_record_or_schema_cannot_grow_without_bound() {
         assert_says(registry.decode(&mut converter(AVRO), Some(&record)), &limit);
     }
 }
+
+#[test]
+fn each_use_of_a_long_name_counts() {
+    let row = json!({"type": "struct", "fields": [{"field": "n".repeat(100_000), "type": "int8", "optional": true}]});
+    let mut record = json!({"schema": {"type": "array", "items": row}, "payload": vec![json!({}); 1000]});
+    let read = |record: &Json| converter("").decode("t", Some(record.to_string().as_bytes()));
+    assert!(Record { value: read(&record).unwrap(), ..Record::default() }.expanded_bytes() > 100_000_000);
+    record["schema"]["default"] = record["payload"].clone();
+    assert_says(read(&record).err(), &VALUES_MAX.to_string());
+}

@@ -6,12 +6,14 @@ use super::checkpoint::{Checkpoint, REPLAY_KEY, State};
 use super::inputs::{Item, Original, Round};
 use super::{Keeping, Outcome, Sink, SinkRecord, Swap, dead_letter};
 use crate::bad_record::Fault;
+use crate::limits::EXPANDED_BYTES_MAX;
 use crate::offset_store::OffsetStore;
 use crate::options::{DEAD_LETTER_TOPIC, SinkJob};
 use crate::partitions::{Topics, all_of};
 use crate::pipeline::Pipeline;
 use crate::{Access, Counters, Error, Io, Mutant, Result};
 use ottla_client_core::offsets::{Committed, Committer};
+use ottla_connect_data::Record;
 use std::collections::BTreeSet;
 
 const PUT: &str = "TASK_PUT";
@@ -90,7 +92,15 @@ impl Delivery<'_> {
     }
 
     pub(super) async fn deliver(&mut self, round: Round) -> Result<()> {
-        let mut entries = self.convert_all(round).await?;
+        let mut items = round.items.into_iter();
+        while !items.as_slice().is_empty() {
+            let entries = self.convert_some(&mut items).await?;
+            self.deliver_entries(entries).await?;
+        }
+        Ok(())
+    }
+
+    async fn deliver_entries(&mut self, mut entries: Vec<Entry>) -> Result<()> {
         let size_max = self.job.connector.batch_records().max(1);
         let (mut rest, mut size, mut is_announced) = (&mut entries[..], size_max, false);
         while !rest.is_empty() {
@@ -119,9 +129,11 @@ impl Delivery<'_> {
         if self.job.connector.keeping() == Keeping::Nowhere { self.commit().await } else { Ok(()) }
     }
 
-    async fn convert_all(&mut self, round: Round) -> Result<Vec<Entry>> {
-        let (mut entries, mut allowed) = (Vec::with_capacity(round.items.len()), BTreeSet::new());
-        for item in round.items {
+    async fn convert_some(&mut self, items: &mut std::vec::IntoIter<Item>) -> Result<Vec<Entry>> {
+        let (mut entries, mut allowed, mut bytes) = (Vec::with_capacity(items.len()), BTreeSet::new(), 0);
+        while bytes < EXPANDED_BYTES_MAX
+            && let Some(item) = items.next()
+        {
             let fate = match &item.original {
                 None => Fate::NoRecord,
                 Some(_) if self.state.lettered.get(&*item.key).is_some_and(|it| it.contains(&item.offset)) => Fate::Skipped,
@@ -134,7 +146,7 @@ impl Delivery<'_> {
                         self.io.check_right(&original.at.topic, Access::Read).await?;
                         self.io.status(|status| status.add_topic(&original.at.topic));
                     }
-                    self.convert(original).await?
+                    self.convert(original, &mut bytes).await?
                 }
             };
             entries.push(Entry { item, fate });
@@ -142,8 +154,15 @@ impl Delivery<'_> {
         Ok(entries)
     }
 
-    async fn convert(&mut self, Original { at, offset, raw }: &Original) -> Result<Fate> {
+    /// Adds the size of the record to `total`.
+    async fn convert(&mut self, Original { at, offset, raw }: &Original, total: &mut usize) -> Result<Fate> {
         let decoded = self.pipeline.convert(self.io, |pipeline| pipeline.decode(at, *offset, raw)).await?;
+        let bytes = decoded.as_ref().map_or(0, Record::expanded_bytes);
+        if bytes > EXPANDED_BYTES_MAX {
+            let reason = format!("with the names and scales of its schema, it has more than {EXPANDED_BYTES_MAX} bytes");
+            return Ok(Fate::Bad(Fault::new(PUT, self.job.class, &reason)));
+        }
+        *total += bytes;
         Ok(match decoded.and_then(|record| self.pipeline.transform(record)) {
             Ok(Some(record)) => Fate::Pending(SinkRecord { record, at: at.clone(), offset: *offset }),
             Ok(None) => Fate::Filtered,

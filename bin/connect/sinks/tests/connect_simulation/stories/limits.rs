@@ -156,3 +156,20 @@ fn a_huge_answer_of_the_registry_is_an_outage() {
         assert_eq!(target(), "a");
     });
 }
+
+#[test]
+fn short_records_that_expand_fill_a_batch_or_are_bad() {
+    tell(&[SINK, "key.converter=JsonConverter"], async |story| {
+        let keys = [2, 2, 2, 1].map(|share| {
+            let length = limits::EXPANDED_BYTES_MAX / share;
+            json!({"schema": {"type": "bytes", "name": "io.debezium.data.Bits", "parameters": {"length": length}}, "payload": ""})
+        });
+        let keys = keys.map(|key| key.to_string());
+        let draft =
+            Draft { timestamp: story.cluster.it.agenda.unix_ms(), value: Some(b"a"), headers: &[(b"own", None)], ..EMPTY };
+        story.send(Settings::default(), TOPIC, 0, &keys.each_ref().map(|key| Draft { key: Some(key.as_bytes()), ..draft })).await;
+        story.start().await;
+        story.assert_fails("names and scales");
+        assert_eq!((target(), story.status().counters.batches), ("a a a".into(), 2));
+    });
+}
