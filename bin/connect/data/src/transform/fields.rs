@@ -1,6 +1,6 @@
 //! Kafka's `InsertField` and `ReplaceField`, which add, drop and rename fields.
 
-use super::{Nulls, Row};
+use super::{Nulls, Row, check_reach};
 use crate::cache::Cache;
 use crate::error::quoted;
 use crate::logical::TIMESTAMP;
@@ -124,6 +124,7 @@ impl ReplaceField {
     }
 
     pub fn apply(&mut self, data: &Data) -> Result<Data, DataError> {
+        check_reach(data, &self.names.excluded)?;
         let row = match Row::of(data)? {
             Row::Struct(row) => row,
             Row::Map(entries) => return self.apply_to_map(entries),

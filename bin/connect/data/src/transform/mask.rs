@@ -1,6 +1,6 @@
 //! Kafka's `MaskField`, which replaces the values of fields.
 
-use super::{Nulls, Row, required_fields};
+use super::{Nulls, Row, check_reach, required_fields};
 use crate::logical::{DATE, DECIMAL, TIME, TIMESTAMP, decimal_bytes, scale_of};
 use crate::{Data, DataError, Schema, Settings, Value};
 
@@ -21,6 +21,7 @@ impl MaskField {
     }
 
     pub fn apply(&self, data: &Data) -> Result<Data, DataError> {
+        check_reach(data, &self.fields)?;
         let value = match Row::of(data)? {
             Row::Struct(row) => {
                 let fields = row.schema().fields().iter().zip(self.nulls.values(row));

@@ -11,6 +11,7 @@ mod unwrap;
 
 pub use predicate::PREDICATE_CLASSES;
 
+use crate::envelope::Change;
 use crate::error::quoted;
 use crate::limits::TRANSFORMS_MAX;
 use crate::{Data, DataError, Record, Settings, Struct, Value};
@@ -277,6 +278,14 @@ impl Nulls {
         let schema = schema.field(name).ok_or_else(|| no_field(name))?;
         Ok(Data::new(schema, if row.value.is_null() { value } else { schema.or_default(value, self.are_replaced) }.clone()))
     }
+}
+
+/// Refuses to pass on the fields that a user wants to hide, because they are within the row of a change event.
+fn check_reach(data: &Data, hidden: &[String]) -> Result<(), DataError> {
+    let Ok(Change::Upsert(row) | Change::Delete(row)) = Change::of(data) else { return Ok(()) };
+    let missed = hidden.iter().find(|name| data.value.get(name).is_none() && row.value.get(name).is_some());
+    let remedy = "put ExtractNewRecordState first, which needs records with schemas";
+    missed.map_or(Ok(()), |name| Err(DataError(format!("it would stay visible in the change event; {remedy}")).in_field(name)))
 }
 
 fn no_field(name: &str) -> DataError {

@@ -1,10 +1,10 @@
 //! What sinks read in change events.
 
 use crate::originals::records;
-use crate::rig::{converter, loose};
+use crate::rig::{assert_says, chain, converter, loose};
 use ottla_connect_data::envelope::{Change, PLACEHOLDER, Placeholder};
 use ottla_connect_data::logical::{decimal_bytes, decimal_schema, decimal_text};
-use ottla_connect_data::{Data, Value};
+use ottla_connect_data::{Data, Record, Value};
 
 #[test]
 fn an_envelope_is_known_with_and_without_its_schema() {
@@ -49,5 +49,16 @@ fn decimals_keep_their_digits() {
         assert_eq!(bytes, decimal_bytes(&format!("{text}0"), 2).unwrap(), "the short way differs from the long one");
         assert_eq!(decimal_text(&decimal_schema(2), &Value::bytes(&bytes)).unwrap().unwrap(), text);
         assert!(decimal_bytes(&format!("{text}1"), 2).is_err());
+    }
+}
+
+#[test]
+fn a_field_to_hide_does_not_pass_within_a_change_event() {
+    let value = loose(r#"{"op":"c","source":{"connector":"postgresql"},"after":{"email":"a@b","source":"web"}}"#);
+    let record = Record { value, ..Record::default() };
+    for transform in ["MaskField$Value transforms.a.fields", "ReplaceField$Value transforms.a.exclude"] {
+        let hide = |field| chain(&format!("transforms=a transforms.a.type={transform}={field}")).apply(record.clone());
+        assert_says(hide("email"), "ExtractNewRecordState");
+        assert!(hide("source").is_ok() && hide("other").is_ok());
     }
 }
