@@ -6,6 +6,8 @@ use ottla_connect_data::envelope::Change;
 use ottla_connect_data::{Data, DataError, Schema, Value, json, logical};
 use std::collections::{BTreeMap, BTreeSet};
 
+const STYLE: json::Style = json::Style { numeric_decimals: true, numeric_variable_decimals: true, replaces_null: false };
+
 /// How a value becomes bytes.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Encoding {
@@ -28,7 +30,7 @@ impl Encoding {
         match (self, value) {
             (Encoding::Text | Encoding::Raw, Value::String(text)) => return Ok(text.as_bytes().into()),
             (Encoding::Raw, Value::Bytes(bytes)) => return Ok(bytes.to_vec()),
-            _ => json::write(&mut out, schema, value, json::Style { numeric_decimals: true, replaces_null: false })?,
+            _ => json::write(&mut out, schema, value, STYLE)?,
         }
         // JSON has bytes and NaN as strings, which need no escapes.
         if self != Encoding::Json && out.starts_with(b"\"") {

@@ -42,6 +42,7 @@ impl JsonConverter {
             fixed_schema,
             style: Style {
                 numeric_decimals: settings.choice("decimal.format", &[("BASE64", false), ("NUMERIC", true)]),
+                numeric_variable_decimals: false,
                 replaces_null: settings.boolean("replace.null.with.default", false),
             },
             read_schemas: Cache::default(),

@@ -1,7 +1,7 @@
 //! Writes values as JSON, with the numbers and escapes of Java's Jackson.
 
 use crate::error::misfit;
-use crate::logical::{DECIMAL, java_decimal_text};
+use crate::logical::{DECIMAL, VARIABLE_DECIMAL, decimal_text, java_decimal_text};
 use crate::text::float_text;
 use crate::{DataError, Field, Schema, Type, Value};
 use base64::prelude::{BASE64_STANDARD, Engine};
@@ -11,6 +11,8 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 pub struct Style {
     /// Decimals are numbers, and not bytes in base64.
     pub numeric_decimals: bool,
+    /// So are Debezium's decimals without a fixed scale, which a converter writes as structs.
+    pub numeric_variable_decimals: bool,
     /// A null becomes the default of its schema.
     pub replaces_null: bool,
 }
@@ -26,6 +28,9 @@ pub fn write(out: &mut Vec<u8>, schema: Option<&Schema>, value: &Value, style: S
         (_, Value::Null) if schema.is_optional() => out.extend_from_slice(b"null"),
         (Type::Bytes, Value::Bytes(bytes)) if style.numeric_decimals && schema.name() == Some(DECIMAL) => {
             out.extend_from_slice(java_decimal_text(schema, bytes)?.as_bytes());
+        }
+        (_, Value::Struct(_)) if style.numeric_variable_decimals && schema.name() == Some(VARIABLE_DECIMAL) => {
+            out.extend_from_slice(decimal_text(schema, value)?.unwrap_or_default().as_bytes());
         }
         (Type::Array(inner), Value::Array(items)) => write_array(out, Some(inner), items, style)?,
         (Type::Map(keys, values), Value::Map(entries)) => write_map(out, Some((keys, values)), entries, style)?,
