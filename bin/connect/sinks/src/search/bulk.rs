@@ -22,9 +22,17 @@ const BAD_DOCUMENT: [&str; 9] = [
     "strict_dynamic_mapping_exception",
     "x_content_parse_exception",
 ];
-/// With these words, an `illegal_argument_exception` is about the index.
-const BAD_INDEX: [&str; 5] =
-    ["no write index", "only write ops", "pipeline with id", "Validation Failed", "explicit index in bulk"];
+/// With these words, such an error is about the index or the engine.
+const BAD_ENGINE: [&str; 6] = [
+    "no write index",
+    "only write ops",
+    "pipeline with id",
+    "Validation Failed: 1: this action",
+    "Rejecting mapping update",
+    "timed out",
+];
+/// The sink checks names and ids itself. So an engine that refuses a whole request in this way refuses all of them.
+const BAD_REQUEST: [&str; 2] = ["action_request_validation_exception", "illegal_argument_exception"];
 
 pub(super) enum Verdict {
     Done,
@@ -76,7 +84,7 @@ async fn send_once(client: &Client, actions: &[&Action]) -> Result<Vec<Verdict>>
 async fn request(client: &Client, actions: &[&Action]) -> Result<Option<Vec<Verdict>>> {
     let body = Vec::from_iter(actions.iter().map(|action| &action.lines[..])).concat();
     let answer = Answer::of(&client.call("POST", PATH, &body).await?);
-    if is_bad_document(&answer) {
+    if is_bad_document(&answer) && !BAD_REQUEST.contains(&answer.error_type()) {
         return Ok((actions.len() == 1).then(|| vec![Verdict::Bad(answer.explained())]));
     }
     if answer.status == 429 {
@@ -104,8 +112,6 @@ fn judge(item: &Json, action: &Action) -> Option<Verdict> {
 }
 
 fn is_bad_document(answer: &Answer) -> bool {
-    let error = answer.error_type();
-    let is_about_index =
-        error == "illegal_argument_exception" && BAD_INDEX.iter().any(|start| answer.reason().starts_with(start));
-    answer.status == 413 || (BAD_DOCUMENT.contains(&error) && !is_about_index)
+    let is_about_engine = BAD_ENGINE.iter().any(|start| answer.reason().starts_with(start));
+    answer.status == 413 || (BAD_DOCUMENT.contains(&answer.error_type()) && !is_about_engine)
 }

@@ -110,15 +110,16 @@ impl Sink for SearchSink {
             }
             self.map(schemas).await?;
             let (actions, sent) = self.actions(records, edits, swap.generation)?;
+            self.stored.pass(actions.iter().filter_map(|it| Some((partition_name(&records[it.record]), it.version?))));
             let stored = self.stored.replace(&self.client, swap.next, sent).await?;
             let sent_before = std::mem::replace(&mut self.stored, stored).sent;
             let bad = self.deliver(records, &actions, &sent_before).await?;
             if bad.is_empty() {
                 return Ok(Outcome::Written);
             }
-            // To a worker that was frozen, the documents of its successor look foreign.
-            let is_active = self.checkpoint().await?.as_deref() == Some(swap.next);
-            if is_active { Ok(Outcome::WrittenExcept(bad)) } else { Err(checkpoint_changed()) }
+            // This fails for a worker that was frozen, to which the documents of its successor look foreign.
+            self.stored = self.stored.replace(&self.client, swap.next, self.stored.sent.clone()).await?;
+            Ok(Outcome::WrittenExcept(bad))
         })
     }
 }
@@ -188,7 +189,7 @@ impl SearchSink {
         Ok((actions, sent))
     }
 
-    async fn deliver(&self, records: &[SinkRecord], actions: &[Action], sent_before: &Sent) -> Result<BadRecords> {
+    async fn deliver(&mut self, records: &[SinkRecord], actions: &[Action], sent_before: &Sent) -> Result<BadRecords> {
         let mut verdicts = bulk::send(&self.client, actions).await?;
         let (mut bad, mut overwritten) = (BadRecords::new(), BTreeSet::new());
         for action in actions.iter().rev() {
@@ -197,8 +198,12 @@ impl SearchSink {
                 Some(Verdict::Done) | None => _ = overwritten.insert(&action.key),
                 Some(Verdict::Bad(reason) | Verdict::Later(reason)) => bad.push((action.record, reason)),
                 Some(Verdict::Outdated(current)) => {
-                    let is_own = action.version.max(current) <= sent_before.get(&partition_name(record)).copied();
+                    let partition = partition_name(record);
+                    let was_dropped =
+                        self.stored.dropped.get(&partition).zip(action.version).is_some_and(|(all, it)| all.contains(&it));
+                    let is_own = !was_dropped && action.version.max(current) <= sent_before.get(&partition).copied();
                     if !is_own && !overwritten.contains(&action.key) {
+                        self.stored.dropped.entry(partition).or_default().extend(action.version);
                         bad.push((action.record, self.foreign_version()));
                     }
                 }

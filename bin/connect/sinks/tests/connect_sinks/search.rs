@@ -1,17 +1,24 @@
 //! The requests of the search sink.
 
 use crate::host::{Peer, assert_outage, bad, record};
-use ottla_connect_data::Record;
+use ottla_connect_data::logical::VARIABLE_DECIMAL;
+use ottla_connect_data::{Data, Field, Record, Schema, Type, Value};
 use ottla_connect_runtime::{Outcome, Result};
 use ottla_connect_sinks::SEARCH;
 use ottla_connect_sinks::limits::{ID_BYTES_MAX, INDEX_BYTES_MAX};
 use serde_json::{Value as Json, json};
-use std::sync::mpsc::channel;
+use std::sync::mpsc::{Receiver, channel};
 
 const URL: &str = "connection.url=http://search.invalid";
 
-/// The connector has sent the versions up to 11 before. The last answer repeats. Also returns the bodies for `_bulk`.
-fn write(settings: &str, records: &[Record], mut answers: Vec<(u16, Json)>) -> (Result<Outcome>, Vec<String>) {
+/// Also returns the bodies for `_bulk`.
+fn write(settings: &str, records: &[Record], answers: Vec<(u16, Json)>) -> (Result<Outcome>, Vec<String>) {
+    let (peer, logged) = engine(answers);
+    (peer.write(SEARCH, &format!("{URL} {settings}"), records), logged.try_iter().collect())
+}
+
+/// The connector has sent the versions up to 11 before. The last answer repeats, and the checkpoint stays.
+fn engine(mut answers: Vec<(u16, Json)>) -> (Peer, Receiver<String>) {
     let (mut stored, (log, logged)) = (json!({"version": 1, "checkpoint": "old", "sent": {"t+0": 11}}), channel());
     let peer = Peer::site(move |request| {
         if request.method == "POST" {
@@ -22,10 +29,11 @@ fn write(settings: &str, records: &[Record], mut answers: Vec<(u16, Json)>) -> (
         if request.method == "PUT" {
             assert!(request.url.ends_with("/ottla-connect-offsets/_doc/g%3Ac?if_seq_no=4&if_primary_term=2"));
             stored = serde_json::from_slice(request.body).unwrap();
+            stored["checkpoint"] = "old".into();
         }
         (200, json!({"_seq_no": 4, "_primary_term": 2, "_source": stored}).to_string())
     });
-    (peer.write(SEARCH, &format!("{URL} {settings}"), records), logged.try_iter().collect())
+    (peer, logged)
 }
 
 /// Status, type of error and reason of each item.
@@ -73,6 +81,8 @@ fn a_failure_of_the_engine_is_no_bad_record() {
         (items(&[(400, "index_closed_exception", "")]), "closed"),
         (items(&[(400, "illegal_argument_exception", "no write index is defined")]), "no write index"),
         (items(&[(404, "index_not_found_exception", "")]), "not_found"),
+        (items(&[(500, "mapper_exception", "timed out while waiting for a mapping")]), "timed out"),
+        ((400, json!({"error": {"type": "action_request_validation_exception", "reason": "no type"}})), "no type"),
         (items(&[]), "connection.url"),
         ((400, Json::Null), "400"),
         ((401, Json::Null), "connection.password"),
@@ -90,7 +100,11 @@ fn a_request_that_is_too_large_is_halved() {
 #[test]
 fn only_a_repetition_may_lose_against_a_version() {
     let conflicts = ["current version [11]", "current version [90]", "current version [12]"].map(|reason| (409, "", reason));
-    assert_eq!(bad(write("", &with_keys(&["1", "2", "3"]), vec![items(&conflicts)]).0, "ottla connect reset c"), [1, 2]);
+    let (peer, _bodies) = engine(vec![items(&conflicts)]);
+    for start in ["first", "second"] {
+        let outcome = peer.clone().write(SEARCH, URL, &with_keys(&["1", "2", "3"]));
+        assert_eq!(bad(outcome, "ottla connect reset c"), [1, 2], "{start} start");
+    }
 }
 
 #[test]
@@ -107,4 +121,14 @@ fn a_check_finds_a_working_node_and_a_missing_right() {
         peer.check(SEARCH, "connection.url=http://u:%40p@a.invalid,http://u:%40p@b.invalid/es/ topics=open,closed").problems;
     assert!(matches!(&problems[..], [only] if only.message.contains("can't write to closed")), "{problems:?}");
     assert_eq!(Peer::site(|_| (404, "no such page".into())).check(SEARCH, URL).problems.len(), 1);
+}
+
+#[test]
+fn a_nested_decimal_is_a_number_as_its_mapping_says() {
+    let parts = vec![Field::new("scale", Schema::new(Type::Int32)), Field::new("value", Schema::new(Type::Bytes))];
+    let decimal = Schema::of_fields(parts).named(VARIABLE_DECIMAL);
+    let list = Value::Array([Value::structure(&decimal, [Value::Int32(1), Value::bytes(&[15])])].into());
+    let value = Data::structure(&Schema::of_fields(vec![Field::new("a", Schema::new(Type::Array(decimal)))]), [list]);
+    let sent = write("", &[Record::new("t".into(), Data::string("k"), value)], vec![items(&[DONE])]).1;
+    assert_eq!(sent[0].lines().last(), Some(r#"{"a":[1.5]}"#));
 }
