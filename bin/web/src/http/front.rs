@@ -14,7 +14,7 @@ use super::sessions::Login;
 use super::{Assets, Body, Bounds, Call, Caller, Gateway, Refusal, Reply, Route, Sessions, Sink, Site};
 use crate::configuration::{CONSOLE_ANONYMOUS, NodeConfiguration};
 use hyper::body::{Body as _, Incoming};
-use hyper::header::{CACHE_CONTROL, CONTENT_DISPOSITION, HeaderValue, LOCATION, SET_COOKIE};
+use hyper::header::{CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_TYPE, HeaderValue, LOCATION, SET_COOKIE};
 use hyper::http::request::Parts;
 use hyper::{HeaderMap, Method, Request, Response, StatusCode};
 use ottla_core::security::Proof;
@@ -24,11 +24,11 @@ use std::sync::Arc;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
-/// The headers of every response.
+/// The headers of every response, but see [`lighten`].
 const PROTECTION: [(&str, &str); 5] = [
     (
         "content-security-policy",
-        "default-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'; object-src 'none'",
+        "default-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'; object-src 'none'; worker-src 'none'",
     ),
     ("x-content-type-options", "nosniff"),
     ("referrer-policy", "no-referrer"),
@@ -204,8 +204,18 @@ impl Site for Front {
     };
 
     async fn answer(&self, request: Request<Incoming>, from: SocketAddr) -> Response<Body> {
-        protect(self.respond(request, from).await.unwrap_or_else(|refusal| refusal.response()))
+        lighten(protect(self.respond(request, from).await.unwrap_or_else(|refusal| refusal.response())))
     }
+}
+
+/// Takes from a script the headers that only add weight. It runs under the policy of its page, which forbids workers.
+fn lighten(mut response: Response<Body>) -> Response<Body> {
+    let headers = response.headers_mut();
+    if headers.get(CONTENT_TYPE).is_some_and(|kind| kind.as_bytes().starts_with(b"text/javascript")) {
+        headers.remove("content-security-policy");
+        headers.remove("x-accel-buffering");
+    }
+    response
 }
 
 /// Adds the headers that restrict what a browser does with a response.
