@@ -9,11 +9,11 @@ const State = ({ state }) => state && html`<${Badge} kind=${{ RUNNING: 'ok', FAI
 const cause = (row) => row.cause && (row.cause_age_ms == null ? '' : `For ${duration(row.cause_age_ms)}: `) + row.cause;
 const kind = (row) => row.class?.split('.').at(-1) ?? '–';
 
-// Apache's workers report no lag, and neither does a sink that does not run. The sink's group has it.
+// Apache's workers report no lag, but a sink's group has it. A source's lag is in bytes.
 function useLag(rows) {
   const asks = (row) => row.type === 'sink' && row.lag == null;
   const { data } = usePoll(rows.some(asks) ? url(['groups'], { q: 'connect-' + (rows.length > 1 ? '' : rows[0].name) }) : null);
-  return (row) => count(asks(row) ? data?.items.find((group) => group.name === 'connect-' + row.name)?.lag : row.lag);
+  return (row) => (row.type === 'sink' ? count(row.lag ?? data?.items.find((group) => group.name === 'connect-' + row.name)?.lag) : bytes(row.lag_bytes));
 }
 
 function Overview({ has_worker, items }) {
@@ -26,25 +26,26 @@ function Overview({ has_worker, items }) {
     { label: 'State', class: 'prose', cell: (row) => html`${State(row)}<small>${cause(row)}</small>` },
     { label: 'Type', cell: (row) => row.type },
     { label: 'Class', cell: kind },
-    { label: 'Lag in records', num: true, cell: lag },
+    { label: 'Lag', num: true, cell: lag },
     { label: 'Kept by its slot', num: true, cell: (row) => bytes(row.retained_bytes) },
   ]} />`;
 }
 
 // The SQL screen shows this too.
-export const Status = ({ status, topics }) => html`<${Section} title="Tasks">
+export const Status = ({ status, topics, cause: shown }) => html`<${Section} title="Tasks">
     <${Table} label="Tasks" rows=${status.tasks} empty=${html`<${Empty} title="No task runs" />`} columns=${[
       { label: 'Task', cell: (task) => task.id },
       { label: 'State', cell: State },
       { label: 'Worker', class: 'mono', cell: (task) => task.worker_id },
       { label: 'Activity', class: 'prose', cell: (task) => task.problem || task.activity || '–' },
-    ]} />${[...new Set([status.connector, ...status.tasks].map((part) => part.trace))].map((trace) => trace && html`<pre tabindex="0">${trace}</pre>`)}<//>
+    ]} />${status.tasks[0]?.warnings?.map((text) => html`<p class="note warn">${text}</p>`)}
+    ${[...new Set([status.connector, ...status.tasks].map((part) => part.trace))].map((trace) => trace && trace !== shown && html`<pre tabindex="0">${trace}</pre>`)}<//>
   <${Section} title="Topics"><p><${Links} kind="topics" names=${topics} most=${100} /></p><//>`;
 
 function Connector(row) {
   const lag = useLag([row]);
   return html`<${Problem} error=${cause(row)} /><${Facts} items=${[['Type', row.type], ['Class', kind(row)],
-    row.type === 'sink' && ['Lag in records', lag(row)], row.retained_bytes != null && ['Kept by its slot', bytes(row.retained_bytes)]]} />
+    ['Lag', lag(row)], row.retained_bytes != null && ['Kept by its slot', bytes(row.retained_bytes)]]} />
     <${Status} ...${row} />`;
 }
 

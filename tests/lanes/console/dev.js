@@ -12,11 +12,11 @@ const isFree = (port) => new Promise((resolve) => {
   const server = net.createServer().on('error', () => resolve(false)).listen(port, '127.0.0.1', () => server.close(() => resolve(true)));
 });
 
-// `ottla dev` takes three ports each from PORT, PORT + 100 and PORT + 200 on. The consoles get those from PORT + 300 on, and SQL gets PORT + 500.
+// `ottla dev` takes three ports each from PORT, PORT + 100 and PORT + 200 on. The consoles get those from PORT + 300 on, SQL + 500, and Connect + 550.
 async function freePort() {
   for (;;) {
     const port = 12000 + Math.floor(Math.random() * 19000);
-    if ((await Promise.all([0, 100, 200, 300, 500].flatMap((step) => [0, 1, 2].map((n) => isFree(port + step + n))))).every(Boolean)) return port;
+    if ((await Promise.all([0, 100, 200, 300, 500, 550].flatMap((step) => [0, 1, 2].map((n) => isFree(port + step + n))))).every(Boolean)) return port;
   }
 }
 

@@ -4,7 +4,8 @@ const { Tab } = require('./tab');
 
 const BYTES_MAX = 100000;
 const SCREENS = [['', 'Throughput'], ['topics', 'payments'], ['topics/orders/records', 'customer-'], ['topics/orders/settings', 'retention.ms'],
-  ['groups', 'billing'], ['groups/billing', 'billing-1'], ['schemas', 'No schemas yet'], ['sql', 'No SQL server'], ['brokers', 'orders'], ['timeline', 'orders'], ['access', 'No users']];
+  ['groups', 'billing'], ['groups/billing', 'billing-1'], ['schemas', 'No schemas yet'], ['sql', 'No SQL server'], ['connectors', 'No Connect worker'],
+  ['brokers', 'orders'], ['timeline', 'orders'], ['access', 'No users']];
 
 // Counts the bytes on the wire, with headers, of everything but the API's answers, for a visit to every screen with an empty cache.
 async function weight() {

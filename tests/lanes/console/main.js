@@ -7,6 +7,7 @@ const { records, million } = require('./records');
 const { schemas } = require('./schemas');
 const { share } = require('./share');
 const { sql } = require('./sql');
+const { connectors } = require('./connectors');
 const { timeline, replay } = require('./timeline');
 const { page } = require('./page');
 const { hostile } = require('./hostile');
@@ -14,7 +15,7 @@ const { start, secure } = require('./dev');
 const { weight, kill } = require('./frame');
 
 // The pictures come before the hostile names. The part `kill` leaves two brokers, and `timeline` shows what happened to the third.
-const PARTS = { page, start, weight, records, topics, groups, brokers, secure, replay, overview, schemas, share, sql, million, hostile, kill, timeline };
+const PARTS = { page, start, weight, records, topics, groups, brokers, secure, replay, overview, schemas, share, sql, connectors, million, hostile, kill, timeline };
 
 async function attempt(name, part) {
   const began = Date.now(), known = failures.length;

@@ -158,4 +158,4 @@ async function sql() {
   await withDev(['--nodes', 1, '--secure'], withLogins);
 }
 
-module.exports = { sql };
+module.exports = { sql, finish };

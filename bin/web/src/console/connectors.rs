@@ -67,6 +67,7 @@ fn row(connector: &Summary) -> Value {
         "cause": connector.cause(),
         "cause_age_ms": task["problem_age_ms"],
         "lag": task["lag"],
+        "lag_bytes": task["lag_bytes"],
         "retained_bytes": task["retained_bytes"],
     })
 }
