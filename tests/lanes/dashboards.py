@@ -26,6 +26,8 @@ import urllib.request
 
 import dashboards_page
 from brokers import ROOT, Cluster, LaneFailed, LaneSkipped, binary, free_ports, main, say, wait_registered, with_parent
+from connect_servers import Postgres, Worker, ottla
+from containers import wait_for
 from dashboards_load import GROUPS, TOPICS, Load
 from secured import Authority, keystore, protocols, until
 from sql_server import SqlServer
@@ -60,10 +62,10 @@ class Prometheus:
     """A server with our configuration, but with the lane's addresses and a scrape every second. A context."""
 
     def __init__(self, programs, folder, ports):
-        self.port, self.sql_port = free_ports(2)
+        self.port, self.sql_port, self.connect_port = free_ports(3)
         config = re.sub(r"(_interval): \w+", r"\1: 1s", read(FILES, "prometheus.yml"))
         config = re.sub(r"ottla-(\d):9404", lambda name: "127.0.0.1:%d" % ports[int(name[1]) - 1], config)
-        config = config.replace("sql:8088", "127.0.0.1:%d" % self.sql_port)
+        config = config.replace("sql:8088", "127.0.0.1:%d" % self.sql_port).replace("connect:8083", "127.0.0.1:%d" % self.connect_port)
         config += "    relabel_configs:\n"
         for node, port in enumerate(ports, 1):
             config += "      - {source_labels: [__address__], regex: '.*:%d', target_label: instance, replacement: ottla-%d}\n" % (port, node)
@@ -222,6 +224,37 @@ def check_sql(promtool: str, prometheus: Prometheus, cluster: Cluster) -> None:
     say("a SQL query that a bad record has stopped raises its alert")
 
 
+def check_connect(promtool: str, prometheus: Prometheus, cluster: Cluster) -> None:
+    """Raises each alert of Connect. That on the slot would need a gigabyte, so the check asks for its expression with less."""
+    worker = Worker(cluster, {"ottla.allowed.paths": cluster.folder})
+    worker.port = prometheus.connect_port
+    worker.settings["listeners"] = worker.url
+    with worker, Postgres(cluster) as database:
+        database.sql("CREATE TABLE t (id int PRIMARY KEY)")
+        worker.create("shop", database.source("shop", "public.t"))
+        ottla(cluster, "topic", "create", "texts")
+        for tolerance in ("none", "all"):
+            worker.create(tolerance, {"connector.class": "FileStreamSink", "topics": "texts", "file": f"{cluster.folder}/{tolerance}.txt",
+                                      "errors.tolerance": tolerance})
+        prometheus.expect('ottla_connect_connector_bad_records_total{connector="all"} == 0')
+        ottla(cluster, "produce", "texts", feed="no JSON\n")
+        prometheus.expect('ALERTS{alertname="OttlaConnectorFailed", connector="none"}')
+        prometheus.expect('ALERTS{alertname="OttlaConnectorSkipsRecords", connector="all"}')
+        check_metrics(promtool, worker.port)
+        wait_for("the slot", lambda: database.sql("SELECT 1 FROM pg_replication_slots WHERE slot_name = 'shop' AND active"))
+        database.stop()
+        prometheus.expect('ALERTS{alertname="OttlaConnectorWaits", connector="shop"}')
+        database.start()
+        prometheus.expect('absent(ALERTS{alertname="OttlaConnectorWaits"})')
+        worker.ask("PUT", "/connectors/shop/pause")
+        worker.wait_state("shop", "PAUSED")
+        database.sql("INSERT INTO t SELECT generate_series(1, 20000)")
+        [slot] = [rule["query"] for rule in prometheus.rules("ottla-connect") if rule["name"] == "OttlaSlotKeepsLog"]
+        prometheus.expect(slot.replace("^ 30", "^ 20"))
+    prometheus.expect('ALERTS{alertname="OttlaConnectWithoutWorker"}')
+    say("a bad record, an outage, the slot of a paused source and a dead worker raise their alerts")
+
+
 def check_standby(promtool: str, prometheus: Prometheus, cluster: Cluster, ports: list[int]) -> None:
     """The alert's threshold would take a minute, so the check asks for its expression with a lower one."""
     [rule] = prometheus.rules("ottla-standby")
@@ -319,6 +352,7 @@ def lane():
             raise LaneFailed("the book's page dashboards.md has other panels than the dashboards: run this lane with --draw")
         check_standby(promtool, prometheus, cluster, ports)
         check_sql(promtool, prometheus, cluster)
+        check_connect(promtool, prometheus, cluster)
         check_damage(prometheus, cluster)
 
 

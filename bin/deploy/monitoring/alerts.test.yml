@@ -497,3 +497,109 @@ tests:
       - {series: 'ottla_sql_query_state{job="sql", instance="a", query="CSAS_A_1", state="ERROR"}', values: '0 0 0 1 1 0'}
       - {series: 'ottla_sql_query_state{job="sql", instance="a", query="CSAS_B_2", state="PAUSED"}', values: '1x5'}
     alert_rule_test: [{alertname: OttlaSqlQueryStopped, eval_time: 4m, exp_alerts: []}]
+
+  - name: "OttlaConnectorFailed fires: the failure stays"
+    interval: 1m
+    input_series:
+      - {series: 'ottla_connect_connector_state{job="connect", instance="a", connector="shop", state="FAILED"}', values: '0 1x20'}
+    alert_rule_test:
+      - alertname: OttlaConnectorFailed
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {job: connect, connector: shop, severity: critical}
+            exp_annotations:
+              summary: The connector shop has failed, or lacks a right.
+              runbook_url: http://localhost:8080/docs/alerts.html#a-connector-has-failed
+  - name: "OttlaConnectorFailed fires: its author has lost a right"
+    interval: 1m
+    input_series:
+      - {series: 'ottla_connect_connector_state{job="connect", instance="a", connector="shop", state="FAILED"}', values: '0x20'}
+      - {series: 'ottla_connect_connector_lacks_rights{job="connect", instance="a", connector="shop"}', values: '1x20'}
+    alert_rule_test:
+      - alertname: OttlaConnectorFailed
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {job: connect, connector: shop, severity: critical}
+            exp_annotations:
+              summary: The connector shop has failed, or lacks a right.
+              runbook_url: http://localhost:8080/docs/alerts.html#a-connector-has-failed
+  - name: "OttlaConnectorFailed is quiet: a user has paused it"
+    interval: 1m
+    input_series:
+      - {series: 'ottla_connect_connector_state{job="connect", instance="a", connector="shop", state="PAUSED"}', values: '1x20'}
+      - {series: 'ottla_connect_connector_state{job="connect", instance="a", connector="shop", state="FAILED"}', values: '0x20'}
+    alert_rule_test: [{alertname: OttlaConnectorFailed, eval_time: 16m, exp_alerts: []}]
+
+  - name: "OttlaConnectorWaits fires: the outage outlasts a change of workers"
+    interval: 1m
+    input_series:
+      - {series: 'ottla_connect_connector_waiting{job="connect", instance="a", connector="shop"}', values: '0x8 1x4 stale'}
+      - {series: 'ottla_connect_connector_waiting{job="connect", instance="b", connector="shop"}', values: '_x14 1x5'}
+    alert_rule_test:
+      - alertname: OttlaConnectorWaits
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {job: connect, connector: shop, severity: critical}
+            exp_annotations:
+              summary: The connector shop has waited for another system for five minutes.
+              runbook_url: http://localhost:8080/docs/alerts.html#a-connector-waits
+  - name: "OttlaConnectorWaits is quiet: a database restarts"
+    interval: 1m
+    input_series:
+      - {series: 'ottla_connect_connector_waiting{job="connect", instance="a", connector="shop"}', values: '0x13 1x3 0'}
+    alert_rule_test: [{alertname: OttlaConnectorWaits, eval_time: 16m, exp_alerts: []}]
+
+  - name: "OttlaConnectorSkipsRecords fires: a new bad record"
+    interval: 1m
+    input_series:
+      - {series: 'ottla_connect_connector_bad_records_total{job="connect", instance="a", connector="shop"}', values: '0x10 1x10'}
+    alert_rule_test:
+      - alertname: OttlaConnectorSkipsRecords
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {job: connect, connector: shop, severity: warning}
+            exp_annotations:
+              summary: The connector shop has met bad records.
+              runbook_url: http://localhost:8080/docs/alerts.html#a-connector-skips-records
+  - name: "OttlaConnectorSkipsRecords is quiet: old bad records"
+    interval: 1m
+    input_series:
+      - {series: 'ottla_connect_connector_bad_records_total{job="connect", instance="a", connector="shop"}', values: '7x20'}
+    alert_rule_test: [{alertname: OttlaConnectorSkipsRecords, eval_time: 16m, exp_alerts: []}]
+
+  - name: "OttlaSlotKeepsLog fires: the log grows"
+    interval: 1m
+    input_series:
+      - {series: 'ottla_connect_connector_retained_bytes{job="connect", instance="a", connector="shop"}', values: '2000000000+1000x20'}
+    alert_rule_test:
+      - alertname: OttlaSlotKeepsLog
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {job: connect, connector: shop, severity: warning}
+            exp_annotations:
+              summary: PostgreSQL keeps more than 1 GiB of its log for the connector shop.
+              runbook_url: http://localhost:8080/docs/alerts.html#a-replication-slot-keeps-much-log
+  - name: "OttlaSlotKeepsLog is quiet: one large transaction"
+    interval: 1m
+    input_series:
+      - {series: 'ottla_connect_connector_retained_bytes{job="connect", instance="a", connector="shop"}', values: '0x10 2000000000x7 0'}
+    alert_rule_test: [{alertname: OttlaSlotKeepsLog, eval_time: 16m, exp_alerts: []}]
+
+  - name: "OttlaConnectWithoutWorker fires: the only worker is gone"
+    interval: 1m
+    input_series:
+      - {series: 'ottla_connect_active{job="connect", instance="a"}', values: '1x5 stale'}
+    alert_rule_test:
+      - alertname: OttlaConnectWithoutWorker
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {job: connect, severity: critical}
+            exp_annotations:
+              summary: No worker of connect is active, so no connector runs.
+              runbook_url: http://localhost:8080/docs/alerts.html#no-connect-worker-is-active
+  - name: "OttlaConnectWithoutWorker is quiet: the standby takes over"
+    interval: 1m
+    input_series:
+      - {series: 'ottla_connect_active{job="connect", instance="a"}', values: '1x5 stale'}
+      - {series: 'ottla_connect_active{job="connect", instance="b"}', values: '0x6 1x20'}
+    alert_rule_test: [{alertname: OttlaConnectWithoutWorker, eval_time: 16m, exp_alerts: []}]

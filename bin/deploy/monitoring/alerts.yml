@@ -123,10 +123,10 @@ groups:
           runbook_url: http://localhost:8080/docs/alerts.html#a-repair-does-not-end
 
       # The maximum has no label instance, so the alert stays when the coordinator moves to another broker.
-      # The offsets of a SQL service in its command topic have no meaning.
+      # The offsets of SQL servers and Connect workers in their command topic have no meaning.
       - alert: OttlaLagRising
         expr: |
-          max by (job, consumergroup, topic) (kafka_consumergroup_lag_seconds{topic!~"_ottla-sql-.*-commands"}) > 300
+          max by (job, consumergroup, topic) (kafka_consumergroup_lag_seconds{topic!~"_ottla-(sql|connect)-.*-commands"}) > 300
           and max by (job, consumergroup, topic) (kafka_consumergroup_lag_seconds)
             > max by (job, consumergroup, topic) (kafka_consumergroup_lag_seconds offset 5m) + 15
         for: 5m
@@ -219,3 +219,45 @@ groups:
         annotations:
           summary: "The SQL query {{ $labels.query }} has an error, and writes no results."
           runbook_url: http://localhost:8080/docs/alerts.html#a-sql-query-has-stopped
+
+  - name: ottla-connect
+    rules:
+      - alert: OttlaConnectorFailed
+        expr: max by (job, connector) (ottla_connect_connector_state{state="FAILED"} or ottla_connect_connector_lacks_rights) == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "The connector {{ $labels.connector }} has failed, or lacks a right."
+          runbook_url: http://localhost:8080/docs/alerts.html#a-connector-has-failed
+
+      - alert: OttlaConnectorWaits
+        expr: max by (job, connector) (ottla_connect_connector_waiting) == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The connector {{ $labels.connector }} has waited for another system for five minutes."
+          runbook_url: http://localhost:8080/docs/alerts.html#a-connector-waits
+
+      - alert: OttlaConnectorSkipsRecords
+        expr: max by (job, connector) (increase(ottla_connect_connector_bad_records_total[15m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The connector {{ $labels.connector }} has met bad records."
+          runbook_url: http://localhost:8080/docs/alerts.html#a-connector-skips-records
+
+      - alert: OttlaSlotKeepsLog
+        expr: max by (job, connector) (ottla_connect_connector_retained_bytes) > 2 ^ 30
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "PostgreSQL keeps more than 1 GiB of its log for the connector {{ $labels.connector }}."
+          runbook_url: http://localhost:8080/docs/alerts.html#a-replication-slot-keeps-much-log
+
+      # Workers that are gone report nothing, so the range remembers that the job had some.
+      - alert: OttlaConnectWithoutWorker
+        expr: max by (job) (max_over_time(ottla_connect_active[1d])) unless max by (job) (ottla_connect_active) == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "No worker of {{ $labels.job }} is active, so no connector runs."
+          runbook_url: http://localhost:8080/docs/alerts.html#no-connect-worker-is-active

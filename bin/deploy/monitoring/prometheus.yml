@@ -8,10 +8,13 @@ rule_files:
   - alerts.yml
 
 scrape_configs:
-  # The SQL servers, if you have any. They are no brokers, so the name of their job must not contain "ottla".
+  # The SQL servers and Connect workers, if you have any. They are no brokers, so the names of their jobs must not contain "ottla".
   - job_name: sql
     static_configs:
       - targets: ["sql:8088"]
+  - job_name: connect
+    static_configs:
+      - targets: ["connect:8083"]
   - job_name: ottla
     static_configs:
       - targets: ["ottla-1:9404", "ottla-2:9404", "ottla-3:9404"]
