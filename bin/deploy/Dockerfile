@@ -19,7 +19,7 @@ ENV PATH=/usr/bin:/opt/kafka/bin
 USER 1000:1000
 WORKDIR /tmp
 VOLUME /var/lib/ottla
-EXPOSE 9092 8081 8088
+EXPOSE 9092 8081 8083 8088
 HEALTHCHECK --interval=5s --timeout=5s --start-period=5m CMD ["/usr/lib/ottla/ready"]
 # No ENTRYPOINT: Testcontainers replaces only the command.
 CMD ["/etc/kafka/docker/run"]

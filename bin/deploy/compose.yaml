@@ -1,4 +1,5 @@
-# Three brokers, a SQL server, Prometheus and Grafana for a developer's machine. There is no published image, so the first start builds it.
+# Three brokers, a SQL server, a Connect worker, Prometheus and Grafana for a developer's machine.
+# There is no published image, so the first start builds it.
 #
 #   docker compose --file bin/deploy/compose.yaml up --wait
 #
@@ -6,6 +7,7 @@
 # the schema registry at http://localhost:8081, Grafana at http://localhost:3000 and Prometheus at http://localhost:9090. None of them
 # asks for a login, so the ports are published on loopback only. The brokers have the same ports as those of `ottla dev`.
 # The SQL server is at http://localhost:8088, and for other containers at http://sql:8088.
+# The Connect worker is at http://localhost:8087, and for other containers at http://connect:8083.
 name: ottla
 
 x-broker: &broker
@@ -28,6 +30,7 @@ x-settings: &settings
   KAFKA_OTTLA_METRICS_LISTENER: 0.0.0.0:9404
   KAFKA_OTTLA_CONSOLE_ANONYMOUS: write
   KAFKA_OTTLA_CONSOLE_SQL_URL: http://sql:8088
+  KAFKA_OTTLA_CONSOLE_CONNECT_URL: http://connect:8083
 
 services:
   ottla-1:
@@ -85,11 +88,26 @@ services:
     environment:
       KSQL_BOOTSTRAP_SERVERS: ottla-1:19092,ottla-2:19092,ottla-3:19092
       KSQL_KSQL_SCHEMA_REGISTRY_URL: http://ottla-1:8081,http://ottla-2:8081,http://ottla-3:8081
+      KSQL_KSQL_CONNECT_URL: http://connect:8083
       KSQL_OTTLA_ALLOW_ANONYMOUS: "true"
     ports:
       - 127.0.0.1:8088:8088
     volumes:
       - sql:/var/lib/ottla
+
+  connect:
+    <<: *broker
+    command: [/usr/lib/ottla/connect]
+    depends_on: [ottla-1, ottla-2, ottla-3]
+    environment:
+      CONNECT_BOOTSTRAP_SERVERS: ottla-1:19092,ottla-2:19092,ottla-3:19092
+      CONNECT_SCHEMA_REGISTRY_URL: http://ottla-1:8081,http://ottla-2:8081,http://ottla-3:8081
+      CONNECT_OTTLA_ALLOW_ANONYMOUS: "true"
+      CONNECT_OTTLA_ALLOWED_PATHS: /var/lib/ottla
+    ports:
+      - 127.0.0.1:8087:8083
+    volumes:
+      - connect:/var/lib/ottla
 
   prometheus:
     image: docker.io/prom/prometheus:v3.5.0
@@ -115,6 +133,7 @@ services:
     restart: unless-stopped
 
 volumes:
+  connect:
   ottla-1:
   ottla-2:
   ottla-3:

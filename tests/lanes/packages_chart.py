@@ -9,6 +9,7 @@ import subprocess
 import threading
 
 from brokers import ROOT, binary, say
+from connect_servers import check_copy
 from containers import DEPLOY, Engine, call, expect, read, wait_for, write
 from kubernetes import CORE, NAMESPACE, Kubernetes
 from networks import BRIDGE
@@ -17,13 +18,15 @@ from sql_server import check_count
 CHART = f"{DEPLOY}/chart"
 SQL_HOST = f"ottla-sql.{NAMESPACE}.svc.cluster.local"
 SQL_PODS = [f"ottla-sql-{number}.{SQL_HOST}" for number in range(2)]
+CONNECT_HOST = f"ottla-connect.{NAMESPACE}.svc.cluster.local"
+CONNECT_PODS = [f"ottla-connect-{number}.{CONNECT_HOST}" for number in range(2)]
 PLAIN_HOST = f"plain-ottla-0.plain-ottla-brokers.{NAMESPACE}.svc.cluster.local"
 IMAGE = "--set=image.repository=registry.example.com/ottla"
 
 
 def run(folder, files):
     os.environ.update({f"HELM_{name}_HOME": f"{folder}/helm" for name in ("CACHE", "CONFIG", "DATA")})
-    cluster = Kubernetes(Engine(folder, files, 18))
+    cluster = Kubernetes(Engine(folder, files, 20))
     os.environ["KUBECONFIG"] = cluster.config
     check_files()
     check_jobs()
@@ -41,6 +44,7 @@ def run(folder, files):
     expect("604800001" in inside(cluster, "ottla config get --broker 0 log.retention.ms"), "the new setting has no effect")
     say(f"chart: after a rolling restart, all {producer.check()} records are there once, and no write has failed")
     check_sql(cluster)
+    check_connect(cluster)
 
 
 def helm(verb, *options, **how):
@@ -63,6 +67,7 @@ def check_files():
         ("registry.expose=true", "opens the registry"),
         ("registry.expose=true,users.enabled=true,tls.secret=x", "registry.expose would send passwords without TLS"),
         ("sql.enabled=true", "opens the SQL server"),
+        ("connect.enabled=true", "opens the Connect worker"),
         ("backup.enabled=true,backup.place=/backups", "needs backup.place=s3://"),
         (r"backup.enabled=true,backup.place=s3://b,backup.settings.s3\.secret\.access\.key=x", "Put the keys into the Secret"),
         ("standby.enabled=true", "needs standby.source"),
@@ -158,17 +163,36 @@ def check_sql(cluster: Kubernetes) -> None:
     say("chart: a SQL server and its standby serve the shell and the console, with TLS and each user's ACLs")
 
 
+def check_connect(cluster: Kubernetes) -> None:
+    cluster.wait_rollout("ottla-connect")
+    pod = cluster.pod("ottla-connect-0").container
+    admin = "OTTLA_CONNECT_PASSWORD=$OTTLA_ADMIN_PASSWORD ottla connect --user admin"
+    for number in range(2):
+        cluster.pod(f"ottla-connect-{number}").container.run("echo first line > /tmp/lines.txt")
+    check_copy(pod.run, "${file:/etc/ottla/connect/places:folder}", admin)
+    for host in CONNECT_PODS:
+        expect("lines" in pod.run(f"{admin} --server https://{host}:8083 list"), f"{host} does not know the connector")
+    expect("--user" in pod.run("ottla connect list", fails=True), "the worker needs no login")
+    sql = cluster.pod("ottla-sql-0").container
+    sql.run("ottla sql --user alice --password secret-of-alice", feed="DROP CONNECTOR `lines`;", fails=True)
+    expect("lines" in sql.run("ottla sql --user admin --password $OTTLA_ADMIN_PASSWORD", feed="SHOW CONNECTORS;"), "SQL lacks the connector")
+    expect("lines" in inside(cluster, "wget -q -O - http://admin:$OTTLA_ADMIN_PASSWORD@127.0.0.1:8080/api/connectors"), "the console lacks it")
+    expect(pod.is_healthy() and "ignores" not in pod.log(), f"the worker:\n{pod.log()}")
+    say("chart: a Connect worker and its standby read their Secret, and serve the commands, SQL and the console with TLS and logins")
+
+
 def install(cluster, folder):
     """Returns the options of a client outside of the cluster."""
     # The other branches of the templates, with one broker and no protection.
     call("helm", "install", "plain", CHART, IMAGE, "--set=replicas=1,console.expose=true,console.anonymous=read,storage.className=fast",
          "--set=registry.expose=true,external.enabled=true,external.anonymous=true", "--set-string=external.host=kafka-\\{id\\}.example.com")
     names = [f"ottla-{number}.ottla-brokers.{NAMESPACE}.svc.cluster.local" for number in range(4)]
-    call(binary(), "security", "init", "--dir", f"{folder}/keys", "--broker", ",".join(names + [BRIDGE, SQL_HOST, *SQL_PODS]))
+    call(binary(), "security", "init", "--dir", f"{folder}/keys", "--broker", ",".join(names + [BRIDGE, SQL_HOST, *SQL_PODS, CONNECT_HOST, *CONNECT_PODS]))
     keys = {"tls-combined.pem": read(f"{folder}/keys/broker-1/broker.pem"), "ca.crt": read(f"{folder}/keys/ca.pem")}
     cluster.api("POST", f"{CORE}/secrets", {"metadata": {"name": "ottla-tls"}, "stringData": keys})
+    cluster.api("POST", f"{CORE}/secrets", {"metadata": {"name": "files"}, "stringData": {"places": "folder=/tmp\n"}})
     helm("install", IMAGE, "--set=tls.secret=ottla-tls,users.enabled=true,external.enabled=true,external.type=NodePort,minReadySeconds=0",
-         "--set=sql.enabled=true,sql.replicas=2",
+         "--set=sql.enabled=true,sql.replicas=2,connect.enabled=true,connect.replicas=2,connect.secret=files", r"--set=connect.settings.ottla\.allowed\.paths=/tmp",
          f"--set=standby.enabled=true,standby.source={PLAIN_HOST}:9092,standby.secret=source,standby.options={{--topic=followed}}",
          r"--set=backup.enabled=true,backup.place=s3://b/p,backup.secret=keys,backup.settings.s3\.region=r,backup.settings.s3\.bulk\.delete=false")
     cluster.wait_rollout("plain-ottla")

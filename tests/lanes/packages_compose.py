@@ -8,6 +8,7 @@ import re
 import urllib.request
 
 from brokers import binary, say
+from connect_servers import check_copy
 from containers import DEPLOY, Container, Engine, call, expect, read, wait_for
 from sql_server import check_count
 
@@ -16,14 +17,16 @@ CONSOLES, REGISTRIES = [8080, 9393, 9394], [8081, 8082, 8083]
 
 
 def run(folder, files):
-    engine = Engine(folder, files, 7)
-    single, sql = up(engine, "compose.single.yaml")
+    engine = Engine(folder, files, 10)
+    single, sql, worker = up(engine, "compose.single.yaml")
     use(single, "ottla:19092", "ReplicationFactor: 1")
+    use_connect(worker, sql, single[0])
     use_sql(sql, single[0])
     expect(single[0].stop() == 0, "the broker does not stop gracefully")
 
-    three, sql = up(engine, "compose.yaml")
+    three, sql, worker = up(engine, "compose.yaml")
     use(three, "ottla-1:19092", "ReplicationFactor: 3")
+    use_connect(worker, sql, three[0])
     use_sql(sql, three[0])
     targets = sorted(set(re.findall(r"ottla-\d:\d+", read(f"{DEPLOY}/monitoring/prometheus.yml"))))
     expect(len(targets) == 3, f"Prometheus scrapes {targets}")
@@ -34,11 +37,12 @@ def run(folder, files):
     three[0].start()
     wait_for("the restarted broker", three[0].is_healthy)
     Container(engine, "unprotected", {}, sql.command).wait_log("ottla.allow.anonymous")
-    say("compose: both files are valid; their brokers serve the machine, each other, the console, the registry, SQL and Prometheus's targets")
+    Container(engine, "unprotected-worker", {}, worker.command).wait_log("ottla.allow.anonymous")
+    say("compose: both files are valid; their brokers serve the machine, each other, the console, the registry, SQL, Connect and Prometheus's targets")
 
 
 def up(engine, file):
-    """Starts the brokers and the SQL server of the file, and checks the other services."""
+    """Starts the brokers, the SQL server and the Connect worker of the file, and checks the other services."""
     project = json.loads(call("docker-compose", "--file", f"{DEPLOY}/{file}", "config", "--format", "json"))
     brokers = []
     for name, service in project["services"].items():
@@ -52,11 +56,11 @@ def up(engine, file):
             brokers.append(Container(engine, name, service["environment"], service.get("command"), mounts))
             for port in service["ports"]:
                 engine.publish(int(port["published"]), brokers[-1], port["target"])
-    sql = brokers.pop([container.name for container in brokers].index("sql"))
+    sql, worker = (brokers.pop([container.name for container in brokers].index(name)) for name in ("sql", "connect"))
     for broker in brokers:
         broker.wait_log()
         expect(broker.is_healthy() and "unknown setting" not in broker.log(), f"{broker.name}:\n{broker.log()}")
-    return brokers, sql
+    return brokers, sql, worker
 
 
 def use(brokers, inner_address, replicas):
@@ -73,6 +77,17 @@ def use(brokers, inner_address, replicas):
         expect(http(port, schema)["schema"] == '"string"', f"the registry at port {port} has another schema")
     got = brokers[-1].run(f"wget -q -O - http://{brokers[0].name}:8081/subjects")
     expect(got == '["orders-value"]', f"another container finds the subjects {got!r}")
+
+
+def use_connect(worker: Container, sql: Container, other: Container) -> None:
+    wait_for(lambda: f"the worker and the SQL server:\n{worker.log()}", lambda: worker.is_healthy() and sql.is_healthy())
+    worker.run("echo first line > /var/lib/ottla/lines.txt")
+    check_copy(worker.run, "/var/lib/ottla", consume=f"ottla consume --bootstrap-server {other.name}:19092")
+    expect("lines" in call(binary(), "connect", "list"), "the machine does not reach the worker")
+    expect("lines" in call(binary(), "sql", "-e", "SHOW CONNECTORS;"), "the SQL server lacks the worker")
+    expect([one["name"] for one in http(CONSOLES[0], "/api/connectors")["items"]] == ["lines"], "the console lacks the worker")
+    expect("ottla_connect_active 1" in other.run("wget -q -O - http://connect:8083/metrics"), "the worker has no metrics")
+    expect(worker.stop() == 0 and "ignores" not in worker.log(), f"the worker:\n{worker.log()}")
 
 
 def use_sql(server: Container, other: Container) -> None:

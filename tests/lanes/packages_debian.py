@@ -15,6 +15,7 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
 from brokers import ROOT, Cluster, binary, say
+from connect_servers import check_copy
 from containers import CONFINE, DEPLOY, bind, call, children, expect, overlay, read, wait_for, write
 from installed import try_dev
 from sql_server import check_count
@@ -23,6 +24,7 @@ EXPOSURE_MAX = 2.0
 PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
 UNIT = "/lib/systemd/system/ottla.service"
 SQL_UNIT = "/lib/systemd/system/ottla-sql.service"
+CONNECT_UNIT = "/lib/systemd/system/ottla-connect.service"
 BACKUP_UNIT = "/lib/systemd/system/ottla-backup.service"
 STANDBY_UNIT = "/lib/systemd/system/ottla-standby.service"
 SETTINGS = "/etc/ottla/server.properties"
@@ -50,7 +52,7 @@ def run(folder, _image):
     expect("ottla cluster drain" in system("MANWIDTH=200 man -l /usr/share/man/man1/ottla.1.gz"), "the manual page lacks commands")
     warnings = system(f"systemd-analyze verify --man=no {BACKUP_UNIT.replace('.service', '.timer')} 2>&1")
     expect("ottla" not in warnings, warnings)
-    for unit in (BACKUP_UNIT, STANDBY_UNIT, SQL_UNIT, UNIT):
+    for unit in (BACKUP_UNIT, STANDBY_UNIT, SQL_UNIT, CONNECT_UNIT, UNIT):
         warnings = system(f"systemd-analyze verify --man=no {unit} 2>&1")
         expect("ottla" not in warnings, warnings)
         exposure = float(re.search(r"exposure level.*: (\d+\.\d)", system(f"systemd-analyze security --offline=true {unit}"))[1])
@@ -66,7 +68,7 @@ def run(folder, _image):
     expect("num.partitions=2" in read(root + SETTINGS) and not os.path.exists(f"{root}/usr/bin/ottla"), "an upgrade or a removal loses settings")
     system("dpkg --no-triggers --purge ottla")
     expect(os.path.exists(f"{root}/var/lib/ottla/identity.properties") and not os.path.exists(root + SETTINGS), "a purge deletes data or keeps settings")
-    say(f"debian: {os.path.getsize(package) / 1e6:.1f} MB; installs, runs `ottla dev`, serves records, SQL and a standby within the limits of its units (exposure {exposure}), keeps data when purged")
+    say(f"debian: {os.path.getsize(package) / 1e6:.1f} MB; installs, runs `ottla dev`, serves records, SQL, Connect and a standby within the limits of its units (exposure {exposure}), keeps data when purged")
 
 
 def listening():
@@ -97,6 +99,16 @@ def serve_sql(root: str, system: Callable[[str], str]) -> None:
     os.kill(children(strace.pid)[0], signal.SIGTERM)
     expect(strace.wait(60) == 0, "SIGTERM does not stop the SQL server gracefully")
     check_trace(root, SQL_UNIT)
+
+
+def serve_connect(root: str, system: Callable[[str], str]) -> None:
+    strace = start_traced(root, system, CONNECT_UNIT)
+    wait_for(lambda: "the worker:\n" + read(f"{root}/tmp/ottla-connect.log"), lambda: "127.0.0.1:8083" in listening())
+    write(f"{root}/var/lib/ottla-connect/lines.txt", "first line\n")
+    check_copy(system, "/var/lib/ottla-connect")
+    os.kill(children(strace.pid)[0], signal.SIGTERM)
+    expect(strace.wait(60) == 0, "SIGTERM does not stop the worker gracefully")
+    check_trace(root, CONNECT_UNIT, needed_call="connect")
 
 
 def traced_line(root: str, path: str, variables: str = ":") -> str:
@@ -156,6 +168,7 @@ def serve(root, system):
             back_up(root, system)
             stand_by(root, system)
             serve_sql(root, system)
+            serve_connect(root, system)
 
         def with_tls():
             system("ottla consume t --from-beginning --max-messages 1 --bootstrap-server localhost:9092 --command-config /tmp/client")

@@ -83,6 +83,22 @@ sql:
       cpu: 250m
       memory: 512Mi
 
+connect:
+  # Runs Connect workers. Avro also needs `registry.expose`.
+  enabled: false
+  # Allows them although clients need no login.
+  anonymous: false
+  # One worker is active. The others stand by.
+  replicas: 1
+  # An existing Secret with passwords and CA files. Every connector can use its files in /etc/ottla/connect.
+  secret: ""
+  # Further settings, under Kafka Connect's names.
+  settings: {}
+  resources:
+    requests:
+      cpu: 100m
+      memory: 256Mi
+
 backup:
   # Creates a CronJob that backs the cluster up.
   enabled: false

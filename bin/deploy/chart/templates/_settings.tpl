@@ -52,6 +52,7 @@
 {{- $_ := set $all "ottla.console.hosts" (append .Values.console.hosts $service | join ",") -}}
 {{- end -}}
 {{- if (.Values.sql).enabled }}{{ $_ := set $all "ottla.console.sql.url" (include "ottla.sql.url" .) }}{{ end -}}
+{{- if (.Values.connect).enabled }}{{ $_ := set $all "ottla.console.connect.url" (include "ottla.connect.url" .) }}{{ end -}}
 {{- with .Values.console.anonymous }}{{ $_ := set $all "ottla.console.anonymous" . }}{{ end -}}
 
 {{- range $name, $value := .Values.settings }}{{ $_ := set $all $name $value }}{{ end -}}

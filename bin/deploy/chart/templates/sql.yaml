@@ -4,7 +4,7 @@
 {{- end }}
 {{- $name := printf "%s-sql" (include "ottla.name" .) }}
 {{- $labels := merge (dict "app.kubernetes.io/component" "sql") (include "ottla.labels" . | fromYaml) | toJson }}
-{{- $scheme := include "ottla.sql.scheme" . | upper }}
+{{- $scheme := include "ottla.server.scheme" . | upper }}
 # Clients may use any pod. A standby passes their requests to the active server, whose name this service provides.
 apiVersion: v1
 kind: Service
