@@ -201,7 +201,7 @@ lane_connect_originals() {
   need_confluent
   need_binary
   local part
-  for part in data rest debezium sinks_debezium; do with_reason "$VENV/bin/python" "tests/lanes/connect_$part.py"; done
+  for part in data avro rest debezium sinks_debezium; do with_reason "$VENV/bin/python" "tests/lanes/connect_$part.py"; done
 }
 
 # SQL and the console with Ottla's worker and with Apache's; needs Java.

@@ -102,6 +102,16 @@ class Page:
         return (Page(self.continues).with_earlier() if self.continues else []) + [self]
 
 
-def names(folder=""):
+def in_folder(folder):
     """The pages in a folder of the book, without those in its subfolders."""
     return sorted(os.path.join(folder, name) for name in os.listdir(os.path.join(PAGES, folder)) if name.endswith(".md"))
+
+
+def recipes():
+    """The pages of the lane `recipes`, which has the large programs of others."""
+    return ["connectors.md", *in_folder("connectors"), *in_folder("recipes")]
+
+
+def names():
+    """The pages of the lane `book`."""
+    return [name for name in in_folder("") if name not in recipes()]

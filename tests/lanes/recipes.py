@@ -15,13 +15,13 @@ import connect_needs
 import kafkatools
 from book import run_pages
 from book_needs import scripts
-from book_page import names
+from book_page import recipes
 from brokers import ROOT, main
 from catalogue import BUILD, java_program, need_command, run  # book_needs.py knows where it is
 from unpacked import unpack
 
 FOLDER = os.path.join(BUILD, "recipes")
-PYTHON_PACKAGES = ("confluent-kafka==2.16.1", "psycopg[binary]==3.2.10")
+PYTHON_PACKAGES = ("confluent-kafka==2.16.1",)
 
 
 def rsyslog():
@@ -56,7 +56,7 @@ NEEDS = {**book_needs.NEEDS, **connect_needs.NEEDS, "rsyslog": rsyslog, "python-
 
 
 def lane():
-    run_pages([os.path.join("recipes", name) for name in sys.argv[1:]] or names("recipes"), NEEDS, side_by_side=2, seconds=180)
+    run_pages([name if name in recipes() else os.path.join("recipes", name) for name in sys.argv[1:]] or recipes(), NEEDS, side_by_side=2, seconds=180)
 
 
 if __name__ == "__main__":
