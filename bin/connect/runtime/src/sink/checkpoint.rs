@@ -73,11 +73,6 @@ impl Checkpoint {
     pub(super) fn offset(&self, at: &TopicPartition) -> Option<i64> {
         self.places.get(&key_of(at)).map(|place| place.offset)
     }
-
-    /// The offset of the first dead letter that no replay has had, in the topic with this id.
-    pub(super) fn replayed(&self, topic_id: &str) -> i64 {
-        self.places.get(REPLAY_KEY).filter(|place| place.topic_id == topic_id).map_or(0, |place| place.offset)
-    }
 }
 
 #[derive(Default, Debug, Serialize, Deserialize)]

@@ -1,12 +1,14 @@
 //! A dead letter: the bytes of a bad record, and then Connect's headers about it. All go to partition 0, so they stay in order.
 
+use super::checkpoint::{Checkpoint, Place, REPLAY_KEY};
 use super::inputs::Original;
 use crate::bad_record::Fault;
 use crate::options::DeadLetters;
-use crate::partitions::describe;
+use crate::partitions::{bound, describe, high_watermark, scan};
 use crate::pipeline::RawRecord;
 use crate::{Access, Io, Result};
-use ottla_client_core::{Found, TopicPartition};
+use ottla_client_core::offsets::EARLIEST;
+use ottla_client_core::{Flow, Found, TopicPartition};
 
 const PREFIX: &str = "__connect.errors.";
 
@@ -20,6 +22,36 @@ impl DeadLetters {
         io.check_right(&self.topic, Access::Write).await?;
         io.ensure_topic(&self.topic, &self.shape).await?;
         Ok(describe(io, vec![self.partition().topic]).await?[self.topic.as_str()].id.to_string())
+    }
+
+    /// The place of the first letter that no replay has had. A restored topic has a new `id`, but the last replayed letter.
+    pub(super) async fn unreplayed(&self, io: &Io, id: &str, position: &Checkpoint) -> Result<Place> {
+        let known = position.places.get(REPLAY_KEY).cloned().unwrap_or_default();
+        if known.topic_id == id || known.offset == 0 {
+            return Ok(Place { topic_id: id.to_owned(), ..known });
+        }
+        let (end, mut place) = (high_watermark(io, &self.partition()).await?, Place::new(id, 0));
+        if let Some((offset, checksum)) = known.last {
+            scan(io, &self.partition(), offset..end.min(offset + 1), &mut |found| {
+                if unwrap(io, found).is_some_and(|original| original.raw.checksum() == checksum) {
+                    (place.offset, place.last) = (known.offset.min(offset + 1), known.last);
+                }
+                Flow::Enough
+            })
+            .await?;
+        }
+        if place.offset == 0 && end > 0 {
+            io.warn(&format!("topic {} was replaced, so a replay delivers all its letters, also replayed ones", self.topic));
+        }
+        Ok(place)
+    }
+
+    /// A letter comes with the marker of its transaction, so a single deleted offset was none.
+    pub(super) async fn warn_of_expiry(&self, io: &Io, unreplayed: i64) -> Result<()> {
+        if bound(io, &self.partition(), EARLIEST).await? - 1 > unreplayed {
+            io.warn(&format!("topic {} has deleted records that no replay has had; raise its retention", self.topic));
+        }
+        Ok(())
     }
 }
 

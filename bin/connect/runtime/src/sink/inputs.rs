@@ -1,7 +1,7 @@
 //! [`Inputs`]: reads the committed records of a sink's topics.
 
 use super::checkpoint::{Checkpoint, key_of};
-use super::resume::misfit;
+use super::resume::{deleted, misfit};
 use crate::limits::{BATCH_BYTES_MAX, BATCH_RECORDS_MAX, SILENCE_MAX};
 use crate::options::SinkJob;
 use crate::partitions::{Topics, all_of, bound, describe, silence};
@@ -172,8 +172,7 @@ pub(super) fn lag_between(offset: i64, end: i64) -> u64 {
 async fn explain_range(io: &Io, at: &TopicPartition, offset: i64) -> Result<()> {
     let start = bound(io, at, EARLIEST).await?;
     if start > offset {
-        let why = format!("offsets {offset} to {} of {at} were deleted before the connector has read them", start - 1);
-        return Err(misfit(io, &format!("{why}, so raise the topic's retention")));
+        return Err(deleted(io, at, offset..start));
     }
     let deadline = io.now() + DEPOSITION_TIME;
     while io.now() < deadline {

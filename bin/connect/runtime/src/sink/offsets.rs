@@ -80,7 +80,8 @@ pub(crate) async fn order_replay(io: &Io, job: &SinkJob, store: &mut OffsetStore
         return Ok(0);
     }
     let (at, id) = (letters.partition(), letters.open(io).await?);
-    let (range, mut count) = (state.position().replayed(&id)..high_watermark(io, &at).await?, 0);
+    let start = letters.unreplayed(io, &id, &state.position()).await?.offset;
+    let (range, mut count) = (start..high_watermark(io, &at).await?, 0);
     scan(io, &at, range, &mut |found| {
         if dead_letter::unwrap(io, found).is_some() {
             state.replay_end = Some(Place::new(&id, found.offset + 1));

@@ -10,14 +10,21 @@ use crate::pipeline::RawRecord;
 use crate::{Error, Io, Result};
 use ottla_client_core::offsets::{EARLIEST, LATEST};
 use ottla_client_core::{Flow, TopicPartition};
+use std::collections::BTreeMap;
+use std::ops::Range;
 
 /// An error whose remedy is to fill the target again.
 pub(super) fn misfit(io: &Io, why: &str) -> Error {
     let name = &io.names().connector;
     Error::Fatal(format!(
         "{why}; to fill the target again, empty it and run `ottla connect reset {name}`, or stop the connector and choose its \
-         position with `ottla connect offsets {name} --set FILE`"
+         position with `ottla connect offsets {name} --set FILE`; a reset brings back only what the topics still have"
     ))
+}
+
+pub(super) fn deleted(io: &Io, at: &TopicPartition, Range { start, end }: Range<i64>) -> Error {
+    let why = format!("offsets {start} to {} of {at} were deleted before the connector has read them", end - 1);
+    misfit(io, &format!("{why}, so raise the topic's retention"))
 }
 
 pub(super) struct Resume<'a> {
@@ -100,6 +107,9 @@ impl Resume<'_> {
         }
         self.check_growth(position, &added)?;
         let mut starts = bounds(self.io, &added, if is_new { self.job.start } else { EARLIEST }).await?;
+        if !is_new || self.job.start == EARLIEST {
+            self.check_starts(position, &starts)?;
+        }
         if is_new {
             let (group, partitions) = (self.io.names().consumer_group(), added.into_iter().collect());
             let of_group = self.io.ask(|exchange| store.producer.poll_committed(exchange, &group, &partitions)).await?;
@@ -112,6 +122,17 @@ impl Resume<'_> {
         Ok(())
     }
 
+    /// Retention may have come before the sink. In a topic that it has read before, that is a gap.
+    fn check_starts(&self, position: &Checkpoint, starts: &BTreeMap<TopicPartition, i64>) -> Result<()> {
+        for (at, start) in starts.iter().filter(|(_, start)| **start > 0) {
+            if !self.state.is_edited() && position.offset(&TopicPartition::new(&at.topic, 0)).is_some() {
+                return Err(deleted(self.io, at, 0..*start));
+            }
+            self.io.warn(&format!("topic {} no longer has its first records, so the connector can't deliver them", at.topic));
+        }
+        Ok(())
+    }
+
     fn check_growth(&self, position: &Checkpoint, added: &[TopicPartition]) -> Result<()> {
         if position.places.len() + added.len() > PARTITIONS_MAX {
             return Err(Error::Fatal(format!(
@@ -121,13 +142,12 @@ impl Resume<'_> {
         }
         let mut written =
             position.places.iter().filter(|(_, place)| place.last.is_some()).filter_map(|(key, _)| partition_of(key));
-        if self.job.connector.needs_fixed_partitions()
-            && let Some(TopicPartition { topic, .. }) = written.find(|old| added.iter().any(|new| new.topic == old.topic))
-        {
-            return Err(misfit(
-                self.io,
-                &format!("topic {topic} has got more partitions, so offsets no longer order a key's records"),
-            ));
+        if let Some(TopicPartition { topic, .. }) = written.find(|old| added.iter().any(|new| new.topic == old.topic)) {
+            let why = format!("topic {topic} has got more partitions, so offsets no longer order a key's records");
+            if self.job.connector.needs_fixed_partitions() {
+                return Err(misfit(self.io, &why));
+            }
+            self.io.warn(&format!("{why}; if the connector is behind or reads them again, an old one can replace a newer one"));
         }
         Ok(())
     }

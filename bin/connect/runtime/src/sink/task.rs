@@ -25,8 +25,15 @@ pub(crate) async fn run(io: &Io, job: &SinkJob, store: &mut OffsetStore) -> Resu
     if let Some(letters) = &job.dead_letters {
         let id = letters.open(io).await?;
         // After a reset, the originals of all dead letters come again.
-        let offset = if state.is_reset { high_watermark(io, &letters.partition()).await? } else { position.replayed(&id) };
-        position.places.insert(REPLAY_KEY.to_owned(), Place::new(id, offset));
+        let place = if state.is_reset {
+            Place::new(id, high_watermark(io, &letters.partition()).await?)
+        } else {
+            letters.unreplayed(io, &id, &position).await?
+        };
+        if state.letters > 0 {
+            letters.warn_of_expiry(io, place.offset).await?;
+        }
+        position.places.insert(REPLAY_KEY.to_owned(), place);
     }
     let mut delivery = Delivery { io, job, topics, store, sink, pipeline: job.pipeline.clone(), state, position, in_target };
     delivery.begin().await?;

@@ -51,6 +51,34 @@ fn a_replay_delivers_each_dead_letter_once() {
 }
 
 #[test]
+fn a_restored_topic_of_dead_letters_repeats_no_replay() {
+    tell(&[SINK, LETTERS], async |story| {
+        story.produce("a! b!").await;
+        story.start().await;
+        TARGET.with_borrow_mut(|target| target.mended.push("a!"));
+        assert_eq!(story.replay().await, Ok(2));
+        story.start().await;
+        story.stop().await;
+        story.cluster.back_up().await.unwrap();
+        story.cluster.client().delete_topic_async("letters").await.unwrap();
+        story.cluster.command("backup restore --from backups --topic letters").await.unwrap();
+        TARGET.with_borrow_mut(|target| target.mended.push("b!"));
+        assert_eq!((story.replay().await, target()), (Ok(1), "a! b!".into()));
+    });
+}
+
+#[test]
+fn dead_letters_that_have_expired_get_a_warning() {
+    tell(&[SINK, LETTERS], async |story| {
+        story.produce("a!").await;
+        story.start().await;
+        story.cluster.client().delete_records_async("letters", 0, 2).await.unwrap();
+        assert_eq!(story.replay().await, Ok(0));
+        story.assert_warns("that no replay has had");
+    });
+}
+
+#[test]
 fn a_replay_delivers_no_letter_of_another_topic_or_from_before_a_reset() {
     tell(&[SINK, LETTERS], async |story| {
         story.produce("a!").await;

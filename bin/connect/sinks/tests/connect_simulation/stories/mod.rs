@@ -130,6 +130,11 @@ impl Story {
     }
 
     #[track_caller]
+    fn assert_warns(&self, part: &str) {
+        assert!(self.status().warnings.iter().any(|warning| warning.contains(part)), "{:?}", self.status());
+    }
+
+    #[track_caller]
     fn assert_waits(&self, part: &str) {
         assert!(self.status().outage.is_some_and(|outage| outage.cause.contains(part)), "{:?}", self.status());
     }

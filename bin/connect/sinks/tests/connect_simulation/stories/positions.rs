@@ -90,6 +90,23 @@ fn a_sink_that_retention_has_passed_fails_until_a_user_moves_it() {
 }
 
 #[test]
+fn retention_in_an_added_partition_is_a_gap_and_a_reset_warns_of_it() {
+    tell(&[SINK], async |story| {
+        story.produce("a").await;
+        story.start().await;
+        story.stop().await;
+        story.cluster.client().create_partitions_async(TOPIC, 2, None).await.unwrap();
+        story.produce_to(TOPIC, 1, "b c d").await;
+        story.cluster.client().delete_records_async(TOPIC, 1, 2).await.unwrap();
+        story.start().await;
+        story.assert_fails("offsets 0 to 1 of partition 1 of topic lines were deleted");
+        story.reset().await;
+        story.assert_warns("no longer has its first records");
+        assert!(target().contains('d'));
+    });
+}
+
+#[test]
 fn a_sink_finds_new_topics_and_partitions_unless_offsets_are_versions() {
     tell(&["connector.class=Probe topics.regex=line."], async |story| {
         story.start().await;
@@ -99,6 +116,7 @@ fn a_sink_finds_new_topics_and_partitions_unless_offsets_are_versions() {
         story.produce_to("lineage", 0, "other").await;
         story.cluster.client().create_partitions_async(TOPIC, 2, None).await.unwrap();
         story.produce_to(TOPIC, 1, "c").await;
+        story.assert_warns("an old one can replace a newer one");
         story.cluster.client().delete_topic_async("linen").await.unwrap();
         story.produce("d").await;
         story.start_with("versions=true").await;
