@@ -7,6 +7,7 @@ use crate::types::{PgType, PgTypes};
 use crate::{Row, Session, quote_identifier, quote_literal};
 use ottla_connect_runtime::{Error, Result};
 use std::fmt;
+use std::time::Duration;
 
 pub(super) struct Server {
     /// Such as 15.
@@ -47,7 +48,11 @@ pub(super) async fn server(session: &mut Session) -> Result<Server> {
 
 /// The end of the log.
 pub(super) async fn log_end(session: &mut Session) -> Result<Lsn> {
-    session.row("/* end */ SELECT pg_current_wal_insert_lsn()").await?.parse(0)
+    const PAGE_BYTES: u64 = 8192;
+    const HEADER_BYTES: u64 = 40;
+    let Lsn(next) = session.row("/* end */ SELECT pg_current_wal_insert_lsn()").await?.parse(0)?;
+    // After a full page, the next entry begins behind a header. The stream of an idle server never gets there.
+    Ok(Lsn(if next % PAGE_BYTES <= HEADER_BYTES { next - next % PAGE_BYTES } else { next }))
 }
 
 pub(super) struct Publication {
@@ -124,23 +129,24 @@ pub(super) struct Table {
     pub unidentified: Option<String>,
     /// The oid of what publishes it.
     pub membership: Option<u32>,
-    /// Its file node, which each rewrite changes.
+    /// Its file node, which each rewrite changes, or the sum of those of its partitions.
     pub file: u32,
 }
 
 pub(super) async fn tables(database: &mut Database, oids: &[u32]) -> Result<Vec<Table>> {
     let sql = format!(
         "/* tables */ SELECT c.oid, nspname, relname, relkind = 'p', has_schema_privilege(n.oid, 'USAGE'),
-            has_table_privilege(c.oid, 'SELECT'), row_security_active(c.oid), pg_has_role(relowner, 'USAGE'), leaves.*,
+            has_table_privilege(c.oid, 'SELECT'), row_security_active(c.oid), pg_has_role(relowner, 'USAGE'), unlogged, unidentified,
             (SELECT min(CASE WHEN puballtables THEN p.oid ELSE least(r.oid, s.oid) END)
                 FROM pg_publication p JOIN pg_class a ON a.oid = ANY (c.oid || ARRAY(SELECT pg_partition_ancestors(c.oid)::oid))
                 LEFT JOIN pg_publication_rel r ON prpubid = p.oid AND prrelid = a.oid
                 LEFT JOIN pg_publication_namespace s ON pnpubid = p.oid AND pnnspid = a.relnamespace WHERE pubname = {}),
-            relfilenode
+            files
         FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace, LATERAL (
-            SELECT min(l.oid::regclass::text) FILTER (WHERE l.relpersistence = 'u'),
+            SELECT min(l.oid::regclass::text) FILTER (WHERE l.relpersistence = 'u') unlogged,
                 min(l.oid::regclass::text) FILTER (WHERE l.relreplident <> 'f' AND NOT EXISTS (
-                    SELECT FROM pg_index WHERE indrelid = l.oid AND {IS_IDENTITY}))
+                    SELECT FROM pg_index WHERE indrelid = l.oid AND {IS_IDENTITY})) unidentified,
+                coalesce(sum(l.relfilenode::int8), 0) % 4294967296 files
             FROM pg_class l WHERE l.relkind = 'r' AND l.oid = ANY (ARRAY(
                 WITH RECURSIVE tree (oid) AS (
                     SELECT c.oid UNION SELECT inhrelid FROM pg_inherits JOIN tree ON inhparent = tree.oid AND c.relkind = 'p'
@@ -229,14 +235,21 @@ pub(super) struct Definition {
     /// The oid of that index, or 0.
     pub index: u32,
     pub key_is_deferrable: bool,
+    /// Then a column belongs to the identity only if it does so in each partition.
+    pub is_partitioned: bool,
 }
 
 pub(super) async fn definition(session: &mut Session, oid: u32) -> Result<Definition> {
     let sql = format!(
-        "/* columns */ SELECT attname, atttypid, atttypmod, l.relreplident = 'f' OR EXISTS (
-                SELECT FROM pg_index WHERE indrelid = l.oid AND attnum = ANY (indkey[0:indnkeyatts - 1]) AND {IS_IDENTITY}),
-            attnotnull OR typnotnull, attgenerated <> '', pg_get_expr(adbin, 0)
-        FROM pg_attribute JOIN pg_class l ON l.oid = attrelid JOIN pg_type t ON t.oid = atttypid
+        "/* columns */ WITH RECURSIVE tree (oid) AS (
+            SELECT {oid}::oid UNION SELECT inhrelid FROM pg_inherits JOIN tree ON inhparent = tree.oid)
+        SELECT attname, atttypid, atttypmod, NOT EXISTS (
+                SELECT FROM pg_class l JOIN pg_attribute b ON b.attrelid = l.oid AND b.attname = a.attname
+                WHERE l.oid = ANY (ARRAY(TABLE tree)) AND (l.oid = c.oid OR l.relispartition AND l.relkind = 'r')
+                AND l.relreplident <> 'f' AND NOT EXISTS (
+                    SELECT FROM pg_index WHERE indrelid = l.oid AND b.attnum = ANY (indkey[0:indnkeyatts - 1]) AND {IS_IDENTITY})),
+            attnotnull OR typnotnull, attgenerated <> '', pg_get_expr(adbin, 0), relkind = 'p'
+        FROM pg_attribute a JOIN pg_class c ON c.oid = attrelid JOIN pg_type t ON t.oid = atttypid
         LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum AND attgenerated = ''
         WHERE attrelid = {oid} AND attnum > 0 ORDER BY attnum"
     );
@@ -244,22 +257,41 @@ pub(super) async fn definition(session: &mut Session, oid: u32) -> Result<Defini
         let column = Column { name: row.parse(0)?, type_oid: row.parse(1)?, modifier: row.parse(2)?, is_identity: row.flag(3) };
         Ok(Attribute { column, is_required: row.flag(4), is_generated: row.flag(5), default: row.get(6).map(str::to_owned) })
     };
-    let attributes = session.query(&sql).await?.iter().map(attribute).collect::<Result<_>>()?;
+    let rows = session.query(&sql).await?;
+    let (attributes, is_partitioned) = (rows.iter().map(attribute).collect::<Result<_>>()?, rows.iter().any(|row| row.flag(7)));
     let sql = format!(
         "/* key */ SELECT attname, format_type(atttypid, atttypmod), nspname, indexrelid, NOT indimmediate FROM (
             SELECT * FROM pg_index WHERE indrelid = {oid} AND indisunique AND indisvalid AND indpred IS NULL AND indexprs IS NULL
-            AND NOT EXISTS (
+            AND (indisprimary OR indimmediate) AND NOT EXISTS (
                 SELECT FROM pg_attribute WHERE attrelid = indrelid AND attnum = ANY (indkey[0:indnkeyatts - 1]) AND NOT attnotnull)
             ORDER BY indisprimary DESC, indisreplident DESC, indexrelid LIMIT 1
         ) i CROSS JOIN generate_series(0, indnkeyatts - 1) place JOIN pg_attribute ON attrelid = indrelid AND attnum = indkey[place]
         JOIN pg_opclass o ON o.oid = indclass[place] JOIN pg_namespace n ON n.oid = opcnamespace ORDER BY place"
     );
-    let mut definition = Definition { attributes, key: Vec::new(), index: 0, key_is_deferrable: false };
+    let mut definition = Definition { attributes, key: Vec::new(), index: 0, key_is_deferrable: false, is_partitioned };
     for row in session.query(&sql).await? {
         definition.key.push(KeyColumn { name: row.parse(0)?, type_name: row.parse(1)?, operator_schema: row.parse(2)? });
         (definition.index, definition.key_is_deferrable) = (row.parse(3)?, row.flag(4));
     }
     Ok(definition)
+}
+
+/// The same, but not older than the transaction `xid`, in which the table has these columns.
+///
+/// The stream has a commit before other sessions see it. A table or a type that it has created would look dropped.
+pub(super) async fn definition_after(database: &mut Database, oid: u32, columns: &[Column], xid: u32) -> Result<Definition> {
+    let found = definition(&mut database.session, oid).await?;
+    if columns.iter().all(|column| found.attributes.iter().any(|attribute| attribute.column == *column)) {
+        return Ok(found);
+    }
+    let sql = format!("/* committing */ SELECT pid FROM pg_locks WHERE transactionid = '{xid}' AND mode = 'ExclusiveLock'");
+    for _ in 0..100 {
+        if database.session.query(&sql).await?.is_empty() {
+            return definition(&mut database.session, oid).await;
+        }
+        database.io.sleep(Duration::from_millis(20)).await?;
+    }
+    Err(Error::Outage(format!("the commit of transaction {xid} does not end. Check the standbys in synchronous_standby_names")))
 }
 
 /// These types, and those that they consist of.

@@ -202,6 +202,11 @@ pub(super) async fn table(
             if let (Err(cause), None) = (layout.check_identity(), &table.unidentified) {
                 findings.problem(TABLES, cause);
             }
+            let columns = Vec::from_iter(layout.columns());
+            if definition.key_is_deferrable && database.options.chosen_key(&id.schema, &id.name, &columns)?.is_none() {
+                let remedy = "Make the key NOT DEFERRABLE, or name columns that rows never swap in message.key.columns";
+                findings.problem(TABLES, format!("Two rows of {id} can swap their keys, and targets would lose one. {remedy}."));
+            }
             layout.warnings.iter().for_each(|warning| findings.warn(TABLES, warning));
         }
         Err(Error::Fatal(cause)) => findings.problem(TABLES, cause),

@@ -100,7 +100,7 @@ impl Snapshot {
         }
         database.io.info(&format!("copied {} rows of {}", scan.rows + u64::from(scan.held.is_some()), scan.layout.id));
         position.tables.entry(scan.layout.id.oid).and_modify(|table| table.copy = None);
-        self.hold(None, if position.uncopied().next().is_some() { "last_in_data_collection" } else { "last" }, batch)?;
+        self.hold(None, if position.next_copy().is_some() { "last_in_data_collection" } else { "last" }, batch)?;
         self.scan = None;
         if self.mark != "first" {
             self.mark = "first_in_data_collection";
@@ -110,7 +110,7 @@ impl Snapshot {
 
     /// Asks for the first page of the next table, unless there is none that this snapshot can read.
     async fn begin_table(&mut self, database: &mut Database, position: &mut Position) -> Result<Option<Scan>> {
-        let Some((oid, progress)) = position.tables.iter_mut().find(|(_, table)| table.copy.is_some()) else { return Ok(None) };
+        let Some((oid, progress)) = position.next_copy() else { return Ok(None) };
         let Some(table) = catalog::tables(database, &[*oid]).await?.pop() else { return Ok(None) };
         if !database.options.chooses(&table.id.schema, &table.id.name)? || !self.lock(database, &table).await? {
             database.io.info(&format!("the table {} was rewritten or renamed, so its copy needs a new snapshot", table.id));
@@ -119,7 +119,7 @@ impl Snapshot {
         let (scan, index) = Scan::plan(database, &table).await?;
         let bookmark = progress.copy.get_or_insert_default();
         if bookmark.index != index || bookmark.after.len() != scan.key.len() {
-            *bookmark = Bookmark { index, after: Vec::new() };
+            *bookmark = Bookmark { index, ..Bookmark::default() };
         }
         if progress.since == Lsn(0) {
             progress.since = self.origin.lsn;

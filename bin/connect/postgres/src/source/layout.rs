@@ -47,6 +47,7 @@ pub(super) struct Layout {
     /// The placeholders that it has given since they were last counted.
     pub placeholders: u64,
     namespace: String,
+    is_partitioned: bool,
     /// First those of the row, and then those that only the key has.
     members: Vec<Member>,
     row_width: usize,
@@ -122,9 +123,6 @@ impl Layout {
                 Some(_) | None => {}
             }
         }
-        if definition.key_is_deferrable {
-            warnings.push(format!("The key of {id} is DEFERRABLE. If two rows swap their keys, a target keeps only one."));
-        }
         let row_width = members.len();
         members.append(&mut key_only);
         let key = places(id, &members, &key)?;
@@ -140,6 +138,7 @@ impl Layout {
             warnings,
             placeholders: 0,
             namespace,
+            is_partitioned: definition.is_partitioned,
             members,
             row_width,
             key,
@@ -159,7 +158,8 @@ impl Layout {
     }
 
     pub fn full_identity_statement(&self) -> String {
-        format!("ALTER TABLE {} REPLICA IDENTITY FULL;", self.id.quoted())
+        let partitions = if self.is_partitioned { " and the same for each of its partitions." } else { "" };
+        format!("ALTER TABLE {} REPLICA IDENTITY FULL;{partitions}", self.id.quoted())
     }
 
     /// Whether two rows have different keys.
@@ -175,6 +175,10 @@ impl Layout {
 
     /// The values of an old row, which has only the columns of the identity.
     pub fn old_values(&mut self, cells: &[Cell<'_>]) -> Result<Vec<Value>, String> {
+        let is_missing = |member: &Member| !member.field.schema.is_optional() && cells.get(member.cell) == Some(&Cell::Null);
+        if self.is_partitioned && self.key.iter().any(|place| is_missing(&self.members[*place])) {
+            return Err("its partition has not logged its key. Reset the connector to copy the tables again".to_owned());
+        }
         self.values(cells, &[], true)
     }
 
@@ -236,7 +240,10 @@ impl Member {
             attribute.filter(|attribute| attribute.column.type_oid == type_oid).and_then(|same| same.default.as_deref());
         let schema = kind.schema(attribute.is_none_or(|attribute| !attribute.is_required), default);
         let name = if database.options.adjusts_field_names { avro_name(&column.name) } else { column.name.clone() };
-        Some(Member { column: column.clone(), cell, kind, field: Field::new(&name, schema) })
+        // The stream names the identity of a partitioned table, but each partition logs its own.
+        let is_logged = !definition.is_partitioned || attribute.is_none_or(|attribute| attribute.column.is_identity);
+        let column = Column { is_identity: column.is_identity && is_logged, ..column.clone() };
+        Some(Member { column, cell, kind, field: Field::new(&name, schema) })
     }
 }
 

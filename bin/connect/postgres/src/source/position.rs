@@ -73,6 +73,8 @@ pub(super) struct Bookmark {
     pub index: u32,
     /// The key of the last row that is done, or empty.
     pub after: Vec<String>,
+    /// The copy waits until the stream is here. Another table may have had its name before, and those changes must come first.
+    pub due: Lsn,
 }
 
 impl Position {
@@ -99,6 +101,7 @@ impl Position {
         let mut position = stored.map_or(Ok(Position::new()), Position::of)?;
         for table in position.tables.values_mut() {
             (table.since, table.membership) = (table.since.min(lsn), None);
+            table.copy.iter_mut().for_each(|copy| copy.due = copy.due.min(lsn));
         }
         let unfinished = position.transaction.filter(|last| lsn == position.lsn && lsn <= last.commit);
         position.begin_at(lsn);
@@ -120,14 +123,15 @@ impl Position {
         self.lsn.max(self.snapshot).max(Lsn(after_commit))
     }
 
-    /// The tables that wait for their copy.
-    pub fn uncopied(&self) -> impl Iterator<Item = u32> {
-        self.tables.iter().filter(|(_, table)| table.copy.is_some()).map(|(oid, _)| *oid)
+    /// The next table whose copy is due.
+    pub fn next_copy(&mut self) -> Option<(&u32, &mut Progress)> {
+        self.tables.iter_mut().find(|(_, table)| table.copy.as_ref().is_some_and(|copy| copy.due <= self.lsn))
     }
 
     /// Passes the log that all copies already have. A slot that is older than its publication can't decode that log.
     pub fn pass_copied_log(&mut self) {
-        if let Some(since) = self.tables.values().map(|table| table.since).min().filter(|since| *since > self.lsn) {
+        let copied = self.tables.values().filter(|table| table.copy.is_none());
+        if let Some(since) = copied.map(|table| table.since).min().filter(|since| *since > self.lsn) {
             self.begin_at(since);
         }
     }

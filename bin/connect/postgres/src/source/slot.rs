@@ -3,7 +3,7 @@
 use super::lsn::Lsn;
 use super::options::Options;
 use super::position::{History, Position};
-use super::{Database, READ_TIME};
+use super::{COPY_MISSES_DELETES, Database, READ_TIME};
 use crate::session::malformed;
 use crate::{Session, quote_identifier};
 use ottla_connect_runtime::{Error, Mutant, Result};
@@ -135,6 +135,10 @@ pub(super) async fn ensure(database: &mut Database, session: &mut Session) -> Re
     if let Some(slot) = Slot::find(database).await? {
         slot.check_owner(&name)?;
         if !slot.is_lost {
+            database.io.info(&format!("takes over the slot {name}"));
+            if database.options.copies {
+                database.io.warn(&format!("A copy replaces the unread changes of the slot {name}. {COPY_MISSES_DELETES}."));
+            }
             return slot.confirmed.ok_or_else(|| Error::Outage(format!("the new slot {name} waits for open transactions")));
         }
         if !database.options.copies {

@@ -39,6 +39,7 @@ struct Open {
     transaction: Transaction,
     /// Its changes that an earlier task has done.
     done: u64,
+    xid: u32,
     origin: Origin,
 }
 
@@ -166,7 +167,7 @@ impl Stream {
             Some(last) => return Err(another_past(database, last)),
             None => 0,
         };
-        self.open = Some(Open { transaction, done, origin: Origin::new(transaction.time_us, Some(xid), self.last_commit) });
+        self.open = Some(Open { transaction, done, xid, origin: Origin::new(transaction.time_us, Some(xid), self.last_commit) });
         Ok(())
     }
 
@@ -198,13 +199,18 @@ impl Stream {
     async fn describe(&mut self, database: &mut Database, position: &mut Position, relation: Relation) -> Result<()> {
         let (id, mut layout) = (&relation.id, None);
         if database.options.chooses(&id.schema, &id.name)? {
-            let definition = catalog::definition(&mut database.session, id.oid).await?;
+            let definition = catalog::definition_after(database, id.oid, &relation.columns, self.open()?.xid).await?;
             let known = position.tables.get_mut(&id.oid);
             // A new table gets a copy, which has this change. One that is already dropped again can't get one.
             if known.is_some() || definition.attributes.is_empty() {
                 let mut no_key = Vec::new();
                 let last_key = known.map_or(&mut no_key, |known| &mut known.key);
+                let old_key = last_key.clone();
                 let made = layout.insert(Layout::of_stream(database, &relation, &definition, last_key).await?);
+                if !old_key.is_empty() && old_key != *last_key {
+                    let risk = "Targets that keep rows under the old key no longer update or delete them";
+                    database.io.warn(&format!("The key of {id} has other columns now. {risk}: fill these from a new copy."));
+                }
                 made.warnings.iter().for_each(|warning| database.io.warn(warning));
                 if self.tables.get(&id.oid).is_none_or(|old| old.relation != relation) {
                     database.io.info(&format!("the table {id} has the columns {}", made.summary));
@@ -227,7 +233,8 @@ impl Stream {
             return Err(malformed("a change of a table that was not described"));
         };
         match &mut table.layout {
-            _ if position.tables.get(&oid).is_some_and(|known| open.transaction.commit < known.since) => {}
+            _ if position.tables.get(&oid).is_some_and(|known| known.copy.is_some() || open.transaction.commit < known.since) => {
+            }
             Some(layout) => self.events.change(layout, &open.origin, change, batch)?,
             None => tables::forget(database, position, oid),
         }

@@ -13,6 +13,9 @@ use std::collections::BTreeSet;
 /// The codes when a table or a column has just been dropped or renamed.
 pub(super) const VANISHED: [&str; 3] = ["42P01", "42703", "3F000"];
 
+const COPY_AGAIN: &str =
+    "copy it again: with snapshot.mode=initial, run the connector without it in table.include.list, and add it back";
+
 /// One look at the catalog.
 pub(super) struct Survey {
     pub publication: Option<Publication>,
@@ -93,8 +96,9 @@ pub(super) async fn reconcile(database: &mut Database, position: &mut Position, 
     release(database, &survey, position).await?;
     let selection = Some(database.options.selection());
     let copies = copies || position.selection == selection;
+    admit(database, &survey, position, copies).await?;
     position.selection = selection;
-    admit(database, &survey, position, copies).await
+    Ok(())
 }
 
 fn verify(database: &Database, survey: &Survey, position: &mut Position) -> Result<()> {
@@ -107,14 +111,19 @@ fn verify(database: &Database, survey: &Survey, position: &mut Position) -> Resu
         let Some(known) = position.tables.get_mut(&table.id.oid) else { continue };
         known.membership = known.membership.or(table.membership);
         if table.membership.is_none() || known.membership != table.membership || table.unlogged.is_some() {
-            return Err(database.gap(&format!("the table {} has left the publication {name}, or was published anew", table.id)));
+            return Err(database.gap(&format!("the table {} has left the publication {name}, or was published again", table.id)));
         }
         if std::mem::replace(&mut known.file, table.file) != table.file {
-            database.io.warn(&format!(
-                "The table {} was rewritten. If ALTER TABLE has changed its values or made it unlogged for a time, \
-                 copy it again: remove it from table.include.list, and add it back.",
-                table.id
-            ));
+            let change = if table.is_partitioned {
+                "has other partitions, or rewritten ones. If rows have come, gone or changed with them"
+            } else {
+                "was rewritten. If ALTER TABLE has changed its values or made it unlogged for a time"
+            };
+            database.io.warn(&format!("The table {} {change}, {COPY_AGAIN}.", table.id));
+        }
+        if (&known.schema, &known.name) != (&table.id.schema, &table.id.name) {
+            let change = format!("The table {}.{} is now {}", known.schema, known.name, table.id);
+            database.io.warn(&format!("{change}. If its new topic shall have the old rows, {COPY_AGAIN}."));
         }
         (known.schema, known.name, known.until) = (table.id.schema.clone(), table.id.name.clone(), None);
     }
@@ -155,10 +164,14 @@ async fn admit(database: &mut Database, survey: &Survey, position: &mut Position
             database.io.warn(&format!("The table {} is not read yet. {problems}", table.id));
             continue;
         }
+        if !copies && position.selection.is_some() {
+            database.io.warn(&format!("The table {} is read without a copy. To get its earlier rows, {COPY_AGAIN}.", table.id));
+        }
+        let due = if position.selection.is_some() { catalog::log_end(&mut database.session).await? } else { position.lsn };
         publish(database, survey, vec![table]).await?;
         let TableId { oid, schema, name } = table.id.clone();
         let membership = catalog::tables(database, &[oid]).await?.pop().and_then(|table| table.membership);
-        let copy = copies.then(Bookmark::default);
+        let copy = copies.then(|| Bookmark { due, ..Bookmark::default() });
         position.tables.insert(oid, Progress { schema, name, key, membership, file: table.file, copy, ..Progress::default() });
     }
     Ok(())

@@ -52,7 +52,7 @@ impl Task {
             }
             *checked = database.io.now();
         }
-        let must_copy = position.uncopied().next().is_some();
+        let must_copy = position.next_copy().is_some();
         if let Phase::Between = phase {
             *phase = if must_copy {
                 Phase::Copying(Box::new(Snapshot::take(database, position).await?))

@@ -23,7 +23,7 @@ fn stored() -> Json {
         "history": {"system": "7001", "timeline": 2, "database": "shop"},
         "tables": {"16400": {
             "schema": "public", "name": "t", "key": ["id"], "membership": 16500, "file": 16400, "since": "0/300",
-            "copy": {"index": 16401, "after": ["7"]}
+            "copy": {"index": 16401, "after": ["7"], "due": "0/10"}
         }}
     })
 }
