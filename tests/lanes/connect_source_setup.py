@@ -39,7 +39,7 @@ def unfit_tables(case: Case) -> None:
     case.run("", {"publication.autocreate.mode": ""})
     same(case.sql("UPDATE keyless SET n = 2; SELECT tablename FROM pg_publication_tables"), "t")
     case.sql("CREATE PUBLICATION inserts FOR TABLE t WITH (publish = 'insert')")
-    contains(case.refusal({"publication.name": "inserts"}), "leaves out the operation u")
+    contains(case.refusal({"publication.name": "inserts", "slot.name": "inserts"}), "leaves out the operation u")
 
 
 def unfit_server(case: Case) -> None:
@@ -76,6 +76,7 @@ def logins(case: Case) -> None:
             case.stop()
             case.run(f"INSERT INTO t VALUES ({number})", {f"database.{name}": value for name, value in settings.items()})
         case.expect_changes("c0 c1 c2 c3 c4 c5")
+        case.worker.ask("DELETE", case.path)
         contains(case.refusal({"database.sslmode": "disable"}), "pg_hba.conf")
         contains(case.refusal({"database.sslmode": "require", "database.user": "by_md5"}), "pg_hba.conf")
         for mode, authority in (("verify-ca", other), ("require", other), ("verify-full", ours)):
