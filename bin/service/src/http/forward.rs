@@ -17,7 +17,7 @@ use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-/// Marks a forwarded request, so that two standbys never pass it back and forth.
+/// Marks a forwarded request, so that two standbys never pass it back and forth. Its value names the sender's service.
 pub const FORWARDED: &str = "x-ottla-forwarded";
 /// Bytes of the buffer for each direction.
 pub const BUFFER_BYTES: usize = 32 * 1024;
@@ -25,6 +25,7 @@ const CONNECT_MAX: Duration = Duration::from_secs(5);
 
 pub struct Upstream {
     active: Endpoint,
+    service: String,
     requests: SendRequest<AnyBody>,
 }
 
@@ -32,6 +33,7 @@ impl Upstream {
     /// The connection closes when `replaced` ends: a frozen server would keep it open for ever.
     pub async fn connect(
         active: &Endpoint,
+        service: String,
         tls: Option<&Tls>,
         replaced: impl Future<Output = ()> + Send + 'static,
     ) -> io::Result<Upstream> {
@@ -41,7 +43,7 @@ impl Upstream {
         tokio::spawn(async move {
             tokio::select! { _ = connection => {}, () = replaced => {} }
         });
-        Ok(Upstream { active: active.clone(), requests })
+        Ok(Upstream { active: active.clone(), service, requests })
     }
 
     pub async fn forward(mut self, head: &Parts, body: AnyBody) -> Result<Answer, Error> {
@@ -50,7 +52,7 @@ impl Upstream {
         for (name, value) in head.headers.iter().filter(|(name, _)| [ACCEPT, AUTHORIZATION, CONTENT_TYPE].contains(name)) {
             request = request.header(name, value);
         }
-        let request = request.header(HOST, self.active.address.to_string()).header(FORWARDED, "1").body(body);
+        let request = request.header(HOST, self.active.address.to_string()).header(FORWARDED, &self.service).body(body);
         let answer = self.requests.send_request(request.map_err(|error| Code::BadRequest.error(error))?).await;
         let mut answer = answer.map_err(|error| {
             Code::Unavailable

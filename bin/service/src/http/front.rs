@@ -67,7 +67,7 @@ impl Front {
 
     /// A standby's connection to the active server.
     pub async fn connect<M: Metastore>(&self, node: &Arc<Node<M>>, active: Endpoint) -> Result<Upstream, Error> {
-        let (node, role) = (node.clone(), Role::Standby(active.clone()));
+        let (service, node, role) = (service_of(node), node.clone(), Role::Standby(active.clone()));
         let replaced = async move {
             while node.role() == role {
                 sleep(LOOK_EVERY).await;
@@ -75,7 +75,7 @@ impl Front {
         };
         let unreachable =
             |error| Code::NotReady.error(format!("This server stands by, and can't reach the active server {active}: {error}."));
-        Upstream::connect(&active, self.tls.as_ref(), replaced).await.map_err(unreachable)
+        Upstream::connect(&active, service, self.tls.as_ref(), replaced).await.map_err(unreachable)
     }
 
     pub(super) fn with_headers(&self, mut answer: Answer) -> Answer {
@@ -89,13 +89,22 @@ impl Front {
     }
 }
 
+/// A restored or adopted command topic names the active server of the old cluster, until one of the new cluster takes over.
+fn service_of<M: Metastore>(node: &Node<M>) -> String {
+    format!("{}/{}", ottla_system::url::encode(&node.view().cluster_id), node.command_topic)
+}
+
 /// The server to which this one must forward a request. `None` if it answers by itself.
 pub async fn destination<M: Metastore>(
     node: &Arc<Node<M>>,
     head: &Parts,
     handlers: &Arc<Semaphore>,
 ) -> Result<Option<Endpoint>, Error> {
+    // Older releases send `1`.
+    let is_foreign = || head.headers.get(FORWARDED).is_some_and(|sender| sender != "1" && *sender != service_of(node));
     match node.role() {
+        Role::Active | Role::Unused | Role::Standby(_) if is_foreign() => Err(Code::Unavailable
+            .error("No server has taken over yet: the last active one serves another cluster or group. Try again.")),
         Role::Active => Ok(None),
         Role::Unused => {
             let node = node.clone();
