@@ -108,3 +108,16 @@ fn other_connectors_keep_their_slots_and_their_number_has_a_limit() {
     assert_eq!(worker.api.ask("DELETE", "0").status, 204);
     worker.api.create("in", &source("in", "a"));
 }
+
+#[test]
+fn wrong_settings_for_new_topics_create_nothing() {
+    let (broker, worker) = start("connect-shapes", &[]);
+    let shaped = |setting: &str| with(source("in", "a"), &format!("topic.creation.default.{setting}"));
+    for (setting, part) in [("retenton.ms=1", "retenton.ms"), ("replication.factor=3", "refuse"), ("ottla.import=a", "Remove")] {
+        refused(&worker.api.put("a", &shaped(setting)), 400, part);
+    }
+    let letters = "errors.tolerance=all errors.deadletterqueue.topic.name=b errors.deadletterqueue.topic.replication.factor=3";
+    refused(&worker.api.put("a", &with(sink("a", "out"), letters)), 400, "topic.replication.factor");
+    assert!(!broker.print(&["topic", "list"]).contains("_ottla-connect"));
+    worker.api.create("a", &shaped("retention.ms=60000"));
+}

@@ -1,8 +1,10 @@
 //! Logins and ACLs. The worker's own user has only the ACLs that the book lists.
 
-use super::{Api, FEW_PARTITIONS, Worker, eventually, refused, sink, source, with, words};
+use super::{Api, COMMAND_TOPIC, FEW_PARTITIONS, Worker, eventually, refused, sink, source, with, words};
 use crate::broker::free_port;
+use crate::broker::http::Http;
 use crate::secured::Secured;
+use base64::prelude::{BASE64_STANDARD, Engine};
 use ottla_connect_server::limits::WORKER_LEASE_MAX;
 use serde_json::json;
 
@@ -16,10 +18,16 @@ struct Setup {
     secured: Secured,
     admin: Api,
     bob: Api,
+    registry: String,
 }
 
 impl Setup {
     fn start(name: &str) -> Setup {
+        Setup::with_registry(name, "schema.registry.url")
+    }
+
+    /// The last line of `settings` gets the registry's URL as its value.
+    fn with_registry(name: &str, settings: &str) -> Setup {
         let registry = format!("127.0.0.1:{}", free_port());
         let secured =
             Secured::start(name, &format!("{FEW_PARTITIONS}ottla.registry.listener={registry}\nottla.http.tls.enable=false\n"));
@@ -35,10 +43,15 @@ impl Setup {
             secured.broker.print(&words(&format!("acl allow worker --operation {acl}")));
         }
         let login = ottla_client::scram_login("worker", PASSWORD, "SCRAM-SHA-512");
-        let file =
-            secured.client("SASL_SSL", &format!("{login}authentication.method=BASIC\nschema.registry.url=http://{registry}"));
+        let file = secured.client("SASL_SSL", &format!("{login}authentication.method=BASIC\n{settings}=http://{registry}"));
         let worker = Worker::start(&secured.broker, &[&file.display().to_string(), "-b", &secured.address("SASL_SSL")]);
-        Setup { admin: worker.log_in("admin", &secured.password()), bob: worker.log_in("bob", PASSWORD), worker, secured }
+        Setup {
+            admin: worker.log_in("admin", &secured.password()),
+            bob: worker.log_in("bob", PASSWORD),
+            worker,
+            secured,
+            registry,
+        }
     }
 
     fn run(&self, command: &str) -> String {
@@ -147,4 +160,48 @@ fn routers_and_the_workers_login_at_the_registry_open_no_other_topic() {
     bob.await_task("out", "problem", "to read the schema 1");
     setup.allow("read", "t-routed");
     worker.await_file("out", "two\n");
+}
+
+#[test]
+fn the_login_of_the_workers_converter_opens_no_other_schema() {
+    let converter = format!("key.converter=AvroConverter\nkey.converter.basic.auth.user.info=worker:{PASSWORD}\n");
+    let setup = Setup::with_registry("connect-inherited", &(converter + "key.converter.schema.registry.url"));
+    let Setup { worker, bob, .. } = &setup;
+    let login = format!("Basic {}", BASE64_STANDARD.encode(format!("worker:{PASSWORD}")));
+    let registry = Http::at(&setup.registry).with("Authorization", &login);
+    eventually(200, || registry.post("/subjects/t-pay-key/versions", &json!({ "schema": r#""string""# })).status);
+    setup.run("topic create t-own --partitions 1");
+    setup.secured.broker.feed(&words("produce t-own --key-separator |"), "\0\0\0\0\x01\x02k|one\n");
+    setup.allow("read", "t-own");
+    bob.create("out", &sink("t-own", "out"));
+    bob.await_task("out", "problem", "to read the schema 1");
+    setup.allow("read", "t-pay");
+    worker.await_file("out", "one\n");
+}
+
+#[test]
+fn the_files_and_names_of_other_users_open_no_topic_or_group() {
+    let setup = Setup::start("connect-owned");
+    let Setup { worker, admin, bob, .. } = &setup;
+    setup.produce("t-pay", "one\n");
+    setup.allow("all", "t-own");
+    admin.create("pay", &sink("t-pay", "pay"));
+    worker.await_file("pay", "one\n");
+    refused(&bob.put("own", &source("./pay", "t-own")), 400, "Choose another file");
+    assert_eq!(admin.ask("DELETE", "pay").status, 204);
+    refused(&bob.put("own", &source("pay", "t-own")), 400, "Choose another file");
+    refused(&bob.put("pay", &sink("t-own", "own")), 400, "left its offsets");
+    bob.create("own", &source("own", "t-own"));
+    refused(&admin.put("pay", &sink("t-pay", "own")), 400, "Choose another file");
+    admin.create("pay", &sink("t-pay", "pay"));
+
+    // A source of this name has had no group.
+    bob.await_task("own", "problem", "does not exist");
+    assert_eq!(bob.ask("DELETE", "own").status, 204);
+    setup.run("consume t-pay --group connect-own --max-messages 1");
+    refused(&bob.put("own", &sink("t-own", "own")), 403, "group connect-own is in use");
+
+    admin.create("unknown", &with(sink("", "unknown"), "topics.regex=none"));
+    setup.allow("describe", COMMAND_TOPIC);
+    assert_eq!(bob.0.get("/connectors?expand=info").ok(), json!({ "unknown": {} }));
 }

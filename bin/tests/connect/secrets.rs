@@ -12,9 +12,11 @@ const SECRET: &str = "correct-horse";
 fn files_stay_within_the_allowed_folder() {
     let broker = broker("connect-files");
     let (outside, own) = (broker.folder.join("files-private"), broker.folder.join("files/worker.properties"));
-    std::fs::create_dir(broker.folder.join("files")).expect("writable");
+    let keys = broker.folder.join("files/keys");
+    std::fs::create_dir_all(&keys).expect("writable");
     [&outside, &own].iter().for_each(|path| std::fs::write(path, "# private\n").expect("writable"));
-    let worker = Worker::start(&broker, &[&own.display().to_string()]);
+    let worker =
+        Worker::start(&broker, &[&own.display().to_string(), &format!("--set=ottla.allowed.tls.paths={}", keys.display())]);
     symlink(&outside, worker.files.join("link")).expect("writable");
     symlink(broker.folder.join("missing"), worker.files.join("broken")).expect("writable");
     for (file, remedy) in [
@@ -25,6 +27,7 @@ fn files_stay_within_the_allowed_folder() {
         ("broken", "regular file"),
         (".", "regular file"),
         ("worker.properties", "own settings"),
+        ("keys/ca.pem", "or key"),
     ] {
         [source(file, "a"), sink("a", file)].iter().for_each(|config| refused(&worker.api.put("a", config), 400, remedy));
     }

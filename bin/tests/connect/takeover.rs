@@ -1,6 +1,6 @@
 //! A standby, a restore, and the stored form of the command topic.
 
-use super::{COMMAND_TOPIC, Worker, broker, eventually, sink, source, start, with, words};
+use super::{COMMAND_TOPIC, FEW_PARTITIONS, Worker, broker, eventually, refused, sink, source, start, with, words};
 use crate::broker::Broker;
 use rustix::process::Signal;
 use serde_json::json;
@@ -85,11 +85,28 @@ fn the_records_of_version_1_keep_their_meaning() {
     produce(&entries.map(|entry| format!("ottla-connect/1|{entry}\n")).concat());
     let mut worker = Worker::start(&broker, &[]);
     worker.append("in", "1\n");
+    // The source has written before, so it must not begin again by itself.
+    worker.api.await_task("a.b", "problem", "_ottla-connect-connect-cluster-connector-a-b-7cf147169b83fcdd3080, which had");
+    for (method, path, status) in [("PUT", "a.b/stop", 204), ("DELETE", "a.b/offsets", 200), ("PUT", "a.b/resume", 202)] {
+        assert_eq!(worker.api.ask(method, path).status, status);
+    }
     eventually(json!(["lines", "second"]), || worker.api.ask("GET", "a.b/topics").ok()["a.b"]["topics"].take());
     assert_eq!(worker.api.0.get("/connectors").ok(), json!(["a.b"]));
-    assert!(broker.print(&words("topic list")).contains("_ottla-connect-connect-cluster-connector-a-b-7cf147169b83fcdd3080"));
 
     produce("ottla-connect/2|{}\n");
     eventually(500, || worker.api.0.get("/health").status);
     assert!(worker.stop().contains("upgrade this server"));
+}
+
+#[test]
+fn a_worker_of_a_restored_cluster_changes_nothing_in_the_old_one() {
+    let (old, first) = start("connect-original", &[]);
+    old.print(&words("topic create lines --partitions 1"));
+    first.api.create("out", &sink("lines", "out"));
+    let place = old.folder.join("place").display().to_string();
+    let new = Broker::start_set("connect-drill", &format!("{FEW_PARTITIONS}group.initial.rebalance.delay.ms=300000\n"));
+    old.print(&["backup", "create", "--to", &place]);
+    new.print(&["backup", "restore", "--from", &place]);
+    refused(&Worker::start(&new, &[]).api.ask("DELETE", "out"), 503, "another cluster");
+    assert_eq!(first.api.0.get("/connectors").ok(), json!(["out"]));
 }

@@ -3,7 +3,7 @@
 use crate::limits::PAUSE_MAX;
 use crate::offset_store::OffsetStore;
 use crate::options::{SinkJob, SourceJob, read_common};
-use crate::{Access, Error, Io, Result, SinkConnector, SourceConnector, outage, sink, source};
+use crate::{Access, Error, Io, Result, SinkConnector, SourceConnector, TopicShape, outage, sink, source};
 use ottla_connect_data::{Config, Problem, Report, Settings};
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
@@ -131,6 +131,17 @@ impl Connector {
             Job::Sink(job) => {
                 let letters = job.dead_letters.iter().map(|letters| (letters.topic.clone(), Access::Write));
                 job.topics.iter().map(|topic| (topic.clone(), Access::Read)).chain(letters).collect()
+            }
+        }
+    }
+
+    /// The settings of the topics that it creates, if the user has chosen any, and their name for a message.
+    pub fn shape(&self) -> Option<(&'static str, &TopicShape)> {
+        match &self.0 {
+            Job::Source(job) => (job.shape != TopicShape::default()).then_some(("topic.creation.default.*", &job.shape)),
+            Job::Sink(job) => {
+                let shape = &job.dead_letters.as_ref()?.shape;
+                shape.replication_factor.map(|_| ("errors.deadletterqueue.topic.replication.factor", shape))
             }
         }
     }

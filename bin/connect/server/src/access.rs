@@ -5,8 +5,8 @@
 //! | see its name, state and metrics | Describe, or to be its author |
 //! | see its settings and offsets, or change it | the rights that the connector needs |
 //!
-//! While the topics of a connector are unknown, it is only for its author. A user who may read and write the command topic may
-//! do all.
+//! While the topics of a connector are unknown, it is only for its author, but Describe on the command topic shows its state: it may
+//! fail before its first record. A user who may read and write the command topic may do all.
 
 use crate::metastore::Stored;
 use crate::worker::Worker;
@@ -14,6 +14,9 @@ use ottla_core::security::Operation;
 use ottla_service::error::{Code, Error};
 use ottla_service::user::User;
 use std::collections::BTreeMap;
+
+/// The rights on the command topic with which a user may do all.
+pub const ADMIN: [Operation; 2] = [Operation::Read, Operation::Write];
 
 /// What one user may do with one connector.
 pub struct Access {
@@ -47,11 +50,12 @@ impl Access {
         let needs = Vec::from_iter(sets.iter().flat_map(|(operation, topics)| topics.iter().map(|topic| (*operation, &**topic))));
         let granted = operations(user, needs.iter().map(|(_, topic)| *topic).chain([&*worker.node.command_topic]))?;
         let may = |operation, topic: &str| granted.get(topic).is_some_and(|granted| granted.contains(&operation));
-        let is_admin =
-            [Operation::Read, Operation::Write].into_iter().all(|operation| may(operation, &worker.node.command_topic));
+        let is_admin = ADMIN.into_iter().all(|operation| may(operation, &worker.node.command_topic));
         let is_known = needs.iter().any(|(operation, _)| *operation == main);
-        let is_visible = is_admin || is_author || (is_known && needs.iter().all(|(_, topic)| may(Operation::Describe, topic)));
-        let refusal = if is_visible {
+        let describes_all = needs.iter().all(|(_, topic)| may(Operation::Describe, topic));
+        let has_share = is_admin || is_author || (is_known && describes_all);
+        let is_visible = has_share || (describes_all && may(Operation::Describe, &worker.node.command_topic));
+        let refusal = if has_share {
             let lacking = needs.iter().find(|(operation, topic)| !is_admin && !may(*operation, topic));
             lacking.map(|(operation, topic)| {
                 format!("User {name} needs an ACL for {operation:?} on topic {topic}, which this connector uses.")

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `settings` | the worker's properties file and `CONNECT_*` variables |
 //! | `rest`, `metrics` | the routes and their answers |
-//! | `validation`, `access` | what must hold before a user creates, changes or sees a connector |
+//! | `validation`, `access`, `ownership` | what must hold before a user creates, changes or sees a connector |
 //! | `loaded`, `placeholders`, `secrets` | from a connector's stored settings to those that it runs with |
 //! | `metastore` | the entries of the command topic |
 //! | `tasks`, `task`, `monitor` | one thread for each connector, on the active worker |
@@ -22,6 +22,7 @@ mod loaded;
 mod metastore;
 mod metrics;
 mod monitor;
+mod ownership;
 mod placeholders;
 mod rest;
 mod secrets;

@@ -5,7 +5,8 @@
 //! ```text
 //! {"takeover":  {"term": RANDOM, "url": URL}}
 //! {"connector": {"state": STATE, "definition": {"name": NAME, "config": {SETTING: TEXT | {"base64": SECRET}},
-//!                "author": USER | null, "basis": as for SQL | null, "reads": [TOPIC], "writes": [TOPIC]}}}
+//!                "author": USER | null, "basis": as for SQL | null, "reads": [TOPIC], "writes": [TOPIC],
+//!                "file": PATH | null}}}
 //! {"state":     {"name": NAME, "state": "RUNNING" | "PAUSED" | "STOPPED"}}
 //! {"used":      {"name": NAME, "topics": [TOPIC]}}
 //! {"unused":    {"name": NAME}}
@@ -14,7 +15,7 @@
 //!
 //! Base64 only keeps a secret off the screen of someone who browses the topic. ACLs protect it.
 
-use crate::loaded::class_of;
+use crate::loaded::{CLASS, class_of};
 use crate::secrets::is_hidden;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -79,6 +80,8 @@ pub struct Definition {
     /// The topics that the validation has found.
     pub reads: BTreeSet<String>,
     pub writes: BTreeSet<String>,
+    /// The real path of the file that it reads or writes.
+    pub file: Option<String>,
 }
 
 #[derive(Clone)]
@@ -94,6 +97,10 @@ pub struct Metastore {
     term: String,
     active: Option<Endpoint>,
     pub connectors: BTreeMap<String, Stored>,
+    /// The last connector of each free name, with no setting but its class. Its offsets outlive it.
+    pub deleted: BTreeMap<String, Stored>,
+    /// The author of the last connector of each file. A file outlives its connectors, too.
+    pub file_authors: BTreeMap<String, Option<String>>,
 }
 
 impl Definition {
@@ -119,6 +126,8 @@ impl commands::Metastore for Metastore {
         match entry {
             Entry::Takeover { term, url } => (self.term, self.active) = (term, Endpoint::parse(&url).ok()),
             Entry::Connector { state, definition } => {
+                self.deleted.remove(&definition.name);
+                self.file_authors.extend(definition.file.clone().map(|file| (file, definition.author.clone())));
                 let used = self.connectors.remove(&definition.name).map(|old| old.used).unwrap_or_default();
                 self.connectors.insert(definition.name.clone(), Stored { definition: Arc::new(definition), target: state, used });
             }
@@ -127,7 +136,12 @@ impl commands::Metastore for Metastore {
                 self.connectors.entry(name).and_modify(|stored| Arc::make_mut(&mut stored.used).extend(topics));
             }
             Entry::Unused { name } => _ = self.connectors.entry(name).and_modify(|stored| stored.used = Arc::default()),
-            Entry::Deleted { name } => _ = self.connectors.remove(&name),
+            Entry::Deleted { name } => {
+                if let Some(mut stored) = self.connectors.remove(&name) {
+                    Arc::make_mut(&mut stored.definition).config.retain(|setting, _| setting == CLASS);
+                    self.deleted.insert(name, stored);
+                }
+            }
         }
         self.offset_end = offset.saturating_add(1);
         Ok(())

@@ -83,7 +83,7 @@ impl Settings {
             command_replicas: values.number("config.storage.replication.factor", -1..=i16::MAX)?,
             offset_replicas: values.number("offset.storage.replication.factor", -1..=i16::MAX)?,
             session_timeout: Duration::from_millis(values.number("session.timeout.ms", 100..=3_600_000)?),
-            files: Folders::new(PATHS, values.list(PATHS), own_files(sources, &values))?,
+            files: Folders::new(PATHS, values.list(PATHS), [own_files(sources, &values), tls_places(&values)].concat())?,
             tls_files: Folders::new(TLS_PATHS, values.list(TLS_PATHS).chain(values.list(PATHS)), own_files(sources, &values))?,
             providers: Providers::new(&values, sources.variables.clone()),
             server: Arc::new(ServerSettings::read(&CONNECT, values)?),
@@ -153,6 +153,15 @@ fn is_known(name: &str) -> bool {
 
 /// The files with the worker's own login.
 fn own_files(sources: &Sources, values: &Values) -> Vec<std::path::PathBuf> {
-    let keys = ["ssl.keystore.location", "ssl.key.location"].map(|name| values.text(name).into());
+    let keys = ["ssl.keystore.location", "ssl.key.location", "schema.registry.ssl.keystore.location"]
+        .map(|name| values.text(name).into());
     sources.file.iter().chain(&keys).filter_map(|path| path.canonicalize().ok()).collect()
+}
+
+/// What TLS trusts or logs in with. A file sink could add a CA there. A folder that holds an allowed one stays open.
+fn tls_places(values: &Values) -> Vec<std::path::PathBuf> {
+    let real = |path: &str| std::fs::canonicalize(path).ok();
+    let stores = values.given.iter().filter(|(name, _)| name.ends_with(".location")).map(|(_, path)| path.as_str());
+    let places = stores.chain(values.list(TLS_PATHS)).filter_map(real);
+    places.filter(|place| !values.list(PATHS).filter_map(real).any(|root| root.starts_with(place))).collect()
 }

@@ -1,14 +1,16 @@
 //! [`Validation`]: finds all that would keep a connector from running. It creates nothing, here or in a database.
 
 use crate::access::operations;
-use crate::host::{TaskHost, at_once, operation_of, refuse_internal};
+use crate::host::{TaskHost, at_once, define_topic, operation_of, refuse_internal};
 use crate::loaded::{CLASS, Loaded, class_of};
 use crate::metastore::Definition;
+use crate::ownership;
 use crate::worker::Worker;
 use ottla_client::protocol::ErrorCode;
 use ottla_connect_data::{Config, Problem, Report, Settings};
 use ottla_connect_postgres::POSTGRES_SOURCE;
 use ottla_connect_runtime::{Access, Connector, Findings};
+use ottla_core::config::IMPORT_SETTING;
 use ottla_core::security::{Operation, ResourceType};
 use ottla_service::error::{Code, Error};
 use ottla_service::topics;
@@ -55,7 +57,8 @@ impl Validation {
     }
 
     fn check(&mut self, worker: &Arc<Worker>, user: &User, connector: &Connector, loaded: &Loaded) -> Result<(), Error> {
-        if let Some(problem) = taken_slot(worker, &self.definition) {
+        self.definition.file = ownership::file_of(worker, &self.definition.config);
+        if let Some(problem) = conflict(worker, user, &self.definition)? {
             self.report.problems.push(problem);
             return Ok(());
         }
@@ -68,11 +71,14 @@ impl Validation {
         self.report.warnings.extend(findings.warnings);
         self.add_topics(worker, user, rights)?;
         let offsets = worker.offsets_topic(&self.definition.name);
-        if worker.node.own.topic(&offsets.name).map_err(of_worker)?.is_some() {
-            return Ok(());
+        if worker.node.own.topic(&offsets.name).map_err(of_worker)?.is_none() {
+            topics::check(&worker.node.own, offsets).map_err(of_worker)?;
         }
-        topics::check(&worker.node.own, offsets).map_err(of_worker)?;
-        if self.definition.is_sink() { check_group(worker, user, &self.definition.name) } else { Ok(()) }
+        self.report.problems.extend(wrong_shape(worker, connector)?);
+        let (metastore, name) = (worker.node.metastore(), &self.definition.name);
+        let had_group =
+            metastore.connectors.get(name).or(metastore.deleted.get(name)).is_some_and(|old| old.definition.is_sink());
+        if self.definition.is_sink() && !had_group { check_group(worker, user, name) } else { Ok(()) }
     }
 
     fn add_topics(&mut self, worker: &Worker, user: &User, rights: Vec<(String, Access)>) -> Result<(), Error> {
@@ -86,8 +92,28 @@ impl Validation {
     }
 }
 
+/// Something that the connector needs, and that belongs to another one.
+pub fn conflict(worker: &Worker, user: &User, definition: &Definition) -> Result<Option<Problem>, Error> {
+    Ok(ownership::problem(worker, user, definition)?.or_else(|| taken_slot(worker, definition)))
+}
+
+/// Why the connector could create no topic with its settings.
+fn wrong_shape(worker: &Worker, connector: &Connector) -> Result<Option<Problem>, Error> {
+    let Some((setting, shape)) = connector.shape() else { return Ok(None) };
+    // This one needs more than Create, and the task creates topics with the worker's rights.
+    if shape.configs.contains_key(IMPORT_SETTING) {
+        return Ok(Some(Problem::new(setting, format!("Remove {IMPORT_SETTING}: a connector can't write to such a topic."))));
+    }
+    match topics::check(&worker.node.own, define_topic(&worker.settings.internal_name("trial"), shape)).map_err(of_worker) {
+        Err(Error { code: Code::Refused, message }) => {
+            Ok(Some(Problem::new(setting, format!("Correct or remove it. The brokers refuse such a topic: {message}"))))
+        }
+        checked => checked.map(|()| None),
+    }
+}
+
 /// Two sources with one slot would take changes from each other. PostgreSQL knows of the other one only while that runs.
-pub fn taken_slot(worker: &Worker, definition: &Definition) -> Option<Problem> {
+fn taken_slot(worker: &Worker, definition: &Definition) -> Option<Problem> {
     let slot_of = |definition: &Definition| {
         class_of(&definition.config).filter(|class| class.name == POSTGRES_SOURCE.name)?;
         let mut settings = Settings::new(&worker.settings.providers.resolve(&definition.config).ok()?);

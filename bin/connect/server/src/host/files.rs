@@ -11,7 +11,7 @@ pub struct Folders {
     setting: &'static str,
     /// Without links.
     roots: Vec<PathBuf>,
-    /// Files that stay closed, even within a root.
+    /// Files and folders that stay closed, even within a root.
     closed: Vec<PathBuf>,
 }
 
@@ -30,7 +30,7 @@ impl Folders {
         let real = whole.canonicalize().ok().or_else(|| Some(whole.parent()?.canonicalize().ok()?.join(whole.file_name()?)));
         let real = real.filter(|real| self.roots.iter().any(|root| real.starts_with(root)) && !path.contains('\0'));
         let real = real.ok_or_else(|| self.outside(path))?;
-        if self.closed.contains(&real) {
+        if self.closed.iter().any(|closed| real.starts_with(closed)) {
             return Err(Error::Fatal(format!("the file {path:?} has the worker's own settings or key; name another file")));
         }
         if real.symlink_metadata().is_ok_and(|found| !found.is_file()) {

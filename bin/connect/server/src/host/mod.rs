@@ -18,7 +18,7 @@ use crate::worker::Worker;
 use gate::Gate;
 use link::Socket;
 use ottla_client::machines::Exchange;
-use ottla_client::{Client, Driver, internal};
+use ottla_client::{Client, Driver, internal, printable};
 use ottla_connect_runtime::{
     Access, Error, FilePart, Host, HttpRequest, HttpResponse, Io, Level, Link, Result, Status, Tls, TopicShape, Work,
 };
@@ -83,10 +83,18 @@ impl TaskHost {
         TaskHost::new(worker, definition, Leash::for_request(), Arc::new(Mutex::new(report)))
     }
 
-    /// Creates the topic of the connector's position, unless it exists.
+    /// Creates the topic of the connector's position, unless it exists. A source that has lost it would write its records twice.
     pub fn prepare(&self) -> Result<()> {
         let (own, topic) = (&self.worker.node.own, self.worker.offsets_topic(&self.name));
         if own.topic(&topic.name)?.is_none() {
+            if self.worker.find(&self.name).is_some_and(|stored| !stored.definition.is_sink() && !stored.used.is_empty()) {
+                // A broker that is behind says the same.
+                return Err(Error::Outage(format!(
+                    "topic {}, which had the connector's position, no longer exists; restore it, or write all again with \
+                     `ottla connect reset {}`",
+                    topic.name, self.name
+                )));
+            }
             topics::create(own, topic).map_err(not_created)?;
         }
         Ok(())
@@ -146,7 +154,7 @@ impl Host for TaskHost {
     }
 
     fn log(&self, level: Level, line: &str) {
-        let line = lock(&self.report).scrubber.scrub(line);
+        let line = printable(&lock(&self.report).scrubber.scrub(line));
         match level {
             Level::Info => info!(self.worker.node.log, "{}", line; "connector" => &self.name),
             Level::Warning => warn!(self.worker.node.log, "{}", line; "connector" => &self.name),
@@ -181,9 +189,7 @@ impl Host for TaskHost {
                 return Ok(());
             }
             self.gate.check(Operation::Create, name, &self.leash)?;
-            let configs = Vec::from_iter(shape.configs.iter().map(|(name, value)| (name.as_str(), value.as_str())));
-            let topic = topics::define(name, shape.partitions.unwrap_or(-1), shape.replication_factor.unwrap_or(-1), &configs);
-            topics::create(&self.worker.node.own, topic).map(drop).map_err(not_created)
+            topics::create(&self.worker.node.own, define_topic(name, shape)).map(drop).map_err(not_created)
         })
     }
 
@@ -210,6 +216,11 @@ impl Host for TaskHost {
     fn append_file<'a>(&'a self, path: &'a str, bytes: &'a [u8]) -> Work<'a, ()> {
         Box::pin(async move { self.worker.settings.files.append(path, bytes) })
     }
+}
+
+pub fn define_topic(name: &str, shape: &TopicShape) -> topics::Definition {
+    let configs = Vec::from_iter(shape.configs.iter().map(|(name, value)| (name.as_str(), value.as_str())));
+    topics::define(name, shape.partitions.unwrap_or(-1), shape.replication_factor.unwrap_or(-1), &configs)
 }
 
 /// While a broker is down, the cluster may have too few for the replicas of a new topic.

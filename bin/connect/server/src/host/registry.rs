@@ -14,11 +14,17 @@ use ottla_system::url;
 use serde_json::{Value, json};
 
 impl TaskHost {
-    /// `None` for any other request.
+    /// `None` if the request may go out as it is.
     pub(super) fn ask_registry(&self, request: &HttpRequest<'_>) -> Result<Option<HttpResponse>> {
-        let mut own = self.worker.settings.server.values.list(REGISTRY_URL);
+        let values = &self.worker.settings.server.values;
         let below = |base: &str| request.url.strip_prefix(base.trim_end_matches('/'))?.strip_prefix('/');
-        let Some(rest) = own.find_map(below) else { return Ok(None) };
+        let of_worker = values.list(REGISTRY_URL).find_map(below);
+        // A connector inherits the login of the worker's converters, so their registry needs the same checks.
+        let has_login = values.given.keys().any(|name| name.contains(".converter.") && name.ends_with(".user.info"));
+        let settings = values.given.keys().filter(|name| has_login && name.ends_with(REGISTRY_URL));
+        let Some(rest) = of_worker.or_else(|| settings.flat_map(|name| values.list(name)).find_map(below)) else {
+            return Ok(None);
+        };
         let (path, query) = rest.split_once('?').unwrap_or((rest, ""));
         let path = Vec::from_iter(path.split('/').map(url::decode));
         match (request.method, &Vec::from_iter(path.iter().map(String::as_str))[..]) {
@@ -27,7 +33,12 @@ impl TaskHost {
             }
             ("GET", ["subjects", subject, "versions", _]) => self.gate.check(Operation::Read, topic_of(subject), &self.leash)?,
             ("GET", ["schemas", "ids", id]) if self.gate.has_author() => {
-                let subjects = self.send_to_registry(request, [&path[..], &["subjects".to_owned()]].concat(), query)?;
+                let subjects = if of_worker.is_some() {
+                    self.send_to_registry(request, [&path[..], &["subjects".to_owned()]].concat(), query)?
+                } else {
+                    let url = format!("{}/subjects", request.url.split('?').next().unwrap_or_default());
+                    self.call(&HttpRequest { url: &url, ..*request })?
+                };
                 if subjects.status != 200 {
                     return Ok(Some(subjects));
                 }
@@ -36,7 +47,7 @@ impl TaskHost {
             ("GET", ["schemas", "ids", _]) => {}
             _ => return Ok(None),
         }
-        self.send_to_registry(request, path, query).map(Some)
+        of_worker.map(|_| self.send_to_registry(request, path, query)).transpose()
     }
 
     fn check_subjects(&self, id: &str, subjects: &[String]) -> Result<()> {

@@ -7,7 +7,7 @@ use crate::loaded::{CLASS, class_of};
 use crate::metastore::{Definition, Entry, Stored, Target};
 use crate::secrets;
 use crate::task::Report;
-use crate::validation::{Validation, taken_slot};
+use crate::validation::{Validation, conflict};
 use crate::worker::Reservation;
 use hyper::StatusCode;
 use hyper::header::LOCATION;
@@ -117,7 +117,7 @@ fn store(call: &Call, definition: Definition, old: Option<&Stored>, state: Targe
             format!("These workers have {WORKER_CONNECTORS_MAX} connectors. Delete one, or start workers with another group.id.");
         return Err(Code::BadRequest.error(full));
     }
-    if let Some(problem) = taken_slot(&call.worker, &definition) {
+    if let Some(problem) = conflict(&call.worker, &call.user, &definition)? {
         return Err(Code::BadRequest.error(problem));
     }
     call.worker.node.commit(&writer, &Entry::Connector { state, definition }).map(drop)

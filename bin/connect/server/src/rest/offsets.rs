@@ -10,6 +10,7 @@ use ottla_connect_runtime::{self as runtime, Connector, Io, Offset};
 use ottla_core::security::Operation;
 use ottla_service::error::{Code, Error};
 use ottla_service::threads::poll_until;
+use ottla_service::topics;
 use serde_json::json;
 
 pub fn list(call: &Call) -> Reply {
@@ -27,7 +28,12 @@ pub fn alter(call: &Call) -> Reply {
 }
 
 pub fn reset(call: &Call) -> Reply {
-    let notice = alone(call, &in_state(call, Target::Stopped)?, |connector, io| at_once(connector.reset_offsets(io)))?;
+    let (change, own, topic) = (in_state(call, Target::Stopped)?, &call.worker.node.own, call.worker.offsets_topic(&call.name));
+    // Only a reset replaces a lost topic.
+    if own.topic(&topic.name)?.is_none() {
+        topics::create(own, topic)?;
+    }
+    let notice = alone(call, &change, |connector, io| at_once(connector.reset_offsets(io)))?;
     call.log(&call.name, "the connector's offsets are reset");
     let notice = call.worker.tasks.report(&call.name).scrubber.scrub(&notice.unwrap_or_default());
     ok(&json!({ "message": format!("The offsets are reset. {notice}").trim_end() }))
