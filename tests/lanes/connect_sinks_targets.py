@@ -1,9 +1,10 @@
 """The cases of `connect_sinks.py` that are about one kind of target."""
 import json
 import re
+import subprocess
 from pathlib import Path
 
-from brokers import binary, free_ports
+from brokers import binary, free_ports, with_parent
 from connect_servers import Redis, ottla
 from connect_sinks_site import Cache, Index, Stream, Table, expect_equal, expect_words, wait_equal
 from containers import call, expect
@@ -105,6 +106,21 @@ def postgres_truncates_only_from_one_partition(site):
     Table(site, "spread").start({"truncate.enabled": "true"}).wait_failure("several partitions")
 
 
+def postgres_ends_the_session_of_a_frozen_worker(site):
+    """psql stands for a worker whose session no timeout ends."""
+    site.produce(site.topic("locked"), {1: "a"})
+    sink = Table(site, "locked").start()
+    sink.wait_notes({1: "a"})
+    command = [*site.database.client("psql", "postgres"), "-XAtq", "-vON_ERROR_STOP=1"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, preexec_fn=with_parent()) as frozen:
+        print(f"""SET application_name = 'ottla-connect {sink.name}'; BEGIN;
+            SELECT count(*) FROM (SELECT FROM ottla_connect_offsets WHERE connector = '{sink.name}' FOR UPDATE) own;""", file=frozen.stdin, flush=True)
+        expect_equal(frozen.stdout.readline(), "1\n")
+        site.produce("locked", {1: "b"})
+        sink.wait_outage("lock")
+        sink.wait_notes({1: "b"})
+
+
 def redis_names_a_missing_right(site):
     sink, login = Cache(site, site.topic("rights")), {"redis.username": "writer", "redis.password": "hunter2"}
     sink.expect_refusal(login, "redis.password")
@@ -188,7 +204,7 @@ def search_stops_when_offsets_no_longer_order_a_key(site):
     for sink in (grown, moved):
         site.produce(sink.topic, {1: "a", 2: "b"}, "--partition", "0")
         sink.start().wait_notes({1: "a", 2: "b"})
-    expect_equal(site.search.ask("GET", "/grown/_doc/2")["_version"], 1)
+    expect_equal(site.search.ask("GET", "/grown/_doc/2")["_version"] >> 12, 1)
     ottla(site.cluster, "topic", "create-partitions", "grown", "--partitions", "2")
     site.produce("moved", {2: "elsewhere"}, "--partition", "1")
     grown.wait_failure("more partitions")
@@ -202,6 +218,11 @@ def search_upserts_and_keeps_logs(site):
     wait_equal(Index(site, "merged").start({"write.method": "upsert"}).rows, {"1": {"id": "1", "note": "c", "kept": "yes"}})
     log = Index(site, "log").start(routed_to("Log") | {"topics": "merged", "key.ignore": "true"})
     log.wait_notes({"merged+0+0": "a", "merged+0+1": "b", "merged+0+2": "c"})
+    ottla(site.cluster, "topic", "delete", "merged")
+    site.produce(site.topic("merged"), {1: "d"})
+    log.wait_failure("created again")
+    log.order("reset", "--yes")
+    log.wait_notes({"merged+0+0": "a", "merged+0+1": "b", "merged+0+2": "c", "merged~1+0+0": "d"})
 
 
 CASES = [
@@ -212,6 +233,7 @@ CASES = [
     postgres_rounds_no_number,
     postgres_keeps_records_out_of_its_catalog,
     postgres_truncates_only_from_one_partition,
+    postgres_ends_the_session_of_a_frozen_worker,
     redis_names_a_missing_right,
     redis_takes_strings_over_tls,
     redis_without_memory_waits_or_evicts,

@@ -107,7 +107,7 @@ impl SinkJob {
         let mut job = SinkJob {
             class,
             connector,
-            pipeline: Pipeline::read(settings),
+            pipeline: Pipeline::read_for_sink(settings),
             tolerance: Tolerance::read(settings),
             topics: settings.list("topics").into_iter().collect(),
             pattern: settings.regex("topics.regex"),

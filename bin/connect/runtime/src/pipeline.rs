@@ -2,10 +2,15 @@
 
 use crate::bad_record::Fault;
 use crate::limits::{REGISTRY_ANSWER_BYTES_MAX, SILENCE_MAX};
-use crate::{Error, HttpRequest, Io, Result, Tls};
+use crate::{Error, HttpRequest, Io, Result, Tls, outage};
 use ottla_base::record::Draft;
 use ottla_client_core::{Found, Producer, TopicPartition};
 use ottla_connect_data::{Chain, ConvertError, Converter, Data, Header, Part, Record, RegistryError, RegistryRequest, Settings};
+use std::time::Duration;
+
+/// A server of the registry may learn a schema so long after a sink has read a record with its id.
+const REGISTRY_LAG: Duration = Duration::from_secs(30);
+const REGISTRY_PAUSE: Duration = Duration::from_secs(1);
 
 /// A record as a topic has it.
 #[derive(Clone, Default, Debug)]
@@ -52,12 +57,22 @@ pub(crate) struct Pipeline {
     value: Converter,
     header: Converter,
     chain: Chain,
+    /// When a sink has read the records that it converts.
+    pub(crate) read_at: Duration,
+    /// The URLs of the last schema for which it has waited in vain.
+    unknown: Vec<String>,
 }
 
 impl Pipeline {
     pub(crate) fn read(settings: &mut Settings) -> Pipeline {
         let [key, value, header] = [Part::Key, Part::Value, Part::Header].map(|part| Converter::read(settings, part));
-        Pipeline { key, value, header, chain: Chain::read(settings) }
+        Pipeline { key, value, header, chain: Chain::read(settings), read_at: Duration::ZERO, unknown: Vec::new() }
+    }
+
+    pub(crate) fn read_for_sink(settings: &mut Settings) -> Pipeline {
+        let mut pipeline = Pipeline::read(settings);
+        pipeline.chain.adapt_to_sink(settings);
+        pipeline
     }
 
     /// The topic after the transforms, unless it depends on the record.
@@ -107,17 +122,23 @@ impl Pipeline {
                 Ok(converted) => return Ok(Ok(converted)),
                 Err(Unconverted(part, ConvertError::Bad(reason))) => return Ok(Err(self.blame(part, &reason))),
                 Err(Unconverted(part, ConvertError::Needs(request))) => {
-                    if let Some(fault) = self.ask_registry(io, part, &request).await? {
+                    let Some(fault) = self.ask_registry(io, part, &request).await? else { continue };
+                    if request.urls == self.unknown || io.now() >= self.read_at + REGISTRY_LAG {
+                        self.unknown.clone_from(&request.urls);
                         return Ok(Err(fault));
                     }
+                    outage::note(io, "the schema registry does not know the schema of a record yet");
+                    io.sleep(REGISTRY_PAUSE).await?;
+                    io.check_stop()?;
                 }
             }
         }
     }
 
+    /// There is a fault only if each server says that it lacks the schema.
     async fn ask_registry(&mut self, io: &Io, part: Part, request: &RegistryRequest) -> Result<Option<Fault>> {
         let headers = Vec::from_iter(request.headers.iter().map(|(name, value)| (name.as_str(), value.as_str())));
-        let (tls, mut cause) = (Tls::default(), String::new());
+        let (tls, mut cause, mut fault) = (Tls::default(), None, None);
         for url in &request.urls {
             let call = HttpRequest {
                 method: request.method,
@@ -128,16 +149,16 @@ impl Pipeline {
                 answer_bytes_max: REGISTRY_ANSWER_BYTES_MAX,
                 patience: SILENCE_MAX,
             };
-            cause = match io.http(&call).await.map(|answer| self.converter(part).answer(request, answer.status, &answer.body)) {
+            match io.http(&call).await.map(|answer| self.converter(part).answer(request, answer.status, &answer.body)) {
                 Ok(Ok(())) => return Ok(None),
-                Ok(Err(RegistryError::Bad(reason))) => return Ok(Some(self.blame(part, &reason))),
+                Ok(Err(RegistryError::Bad(reason))) => fault = Some(self.blame(part, &reason)),
                 Ok(Err(RegistryError::Refused(why))) => return Err(Error::Fatal(why)),
-                Ok(Err(RegistryError::Outage(cause))) => cause,
-                Err(Error::Outage(cause)) => format!("the schema registry: {cause}"),
+                Ok(Err(RegistryError::Outage(why))) => cause = Some(why),
+                Err(Error::Outage(why)) => cause = Some(format!("the schema registry: {why}")),
                 Err(end) => return Err(end),
-            };
+            }
         }
-        Err(Error::Outage(cause))
+        cause.map_or(Ok(fault), |cause| Err(Error::Outage(cause)))
     }
 
     fn converter(&mut self, part: Part) -> &mut Converter {

@@ -96,6 +96,15 @@ impl Chain {
         Chain(steps)
     }
 
+    /// Makes sure that no transform of a sink drops a delete or a truncate, unless its settings ask for that.
+    pub fn adapt_to_sink(&mut self, settings: &mut Settings) {
+        for step in &mut self.0 {
+            if let Transform::Unwrap(unwrap) = &mut step.transform {
+                settings.within(&format!("transforms.{}.", step.alias), |settings| unwrap.adapt_to_sink(settings));
+            }
+        }
+    }
+
     /// Whether it has no transform.
     #[must_use]
     pub fn is_empty(&self) -> bool {

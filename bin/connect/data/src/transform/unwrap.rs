@@ -9,6 +9,7 @@ use crate::{Data, DataError, Field, Header, Record, Schema, Settings, Text, Type
 pub struct Unwrap {
     deletes: Deletes,
     keeps_tombstones: bool,
+    refuses_truncates: bool,
     route_field: Option<String>,
     fields: Vec<Addition>,
     headers: Vec<Addition>,
@@ -50,12 +51,28 @@ impl Unwrap {
         Unwrap {
             deletes,
             keeps_tombstones,
+            refuses_truncates: false,
             route_field: settings.optional("route.by.field"),
             fields: Addition::read(settings, "add.fields"),
             headers: Addition::read(settings, "add.headers"),
             nulls: Nulls::read(settings),
             schemas: Cache::default(),
         }
+    }
+
+    /// Compaction can leave only the tombstone of a delete.
+    pub fn adapt_to_sink(&mut self, settings: &mut Settings) {
+        const WHY: &str =
+            "A sink would miss a delete of which compaction has left only the tombstone. Move the transform to the source";
+        if self.deletes == Deletes::Nothing {
+            return;
+        }
+        if self.routes() {
+            settings.problem("route.by.field", format!("{WHY}, or set delete.tombstone.handling.mode=drop."));
+        } else if self.deletes == Deletes::MarkedRow && !self.keeps_tombstones {
+            settings.problem("delete.tombstone.handling.mode", format!("{WHY}, or choose rewrite-with-tombstone."));
+        }
+        (self.keeps_tombstones, self.refuses_truncates) = (true, true);
     }
 
     pub fn routes(&self) -> bool {
@@ -75,6 +92,9 @@ impl Unwrap {
             Change::Upsert(row) => (row, false),
             Change::Delete(row) if self.deletes != Deletes::Nothing => (row, true),
             Change::Row(_) => return Ok(Some(record)),
+            Change::Truncate if self.refuses_truncates => {
+                return Err(DataError::new("it would drop a truncate; remove the transform, which Ottla's sinks don't need"));
+            }
             _ => return Ok(None),
         };
         for header in &self.headers {

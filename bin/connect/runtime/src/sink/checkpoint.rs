@@ -52,11 +52,16 @@ pub(super) struct Checkpoint {
     /// [`State::letters`] at the time of the write.
     pub(super) letters: u64,
     pub(super) places: BTreeMap<String, Place>,
+    /// The ids of the topics that have got more partitions after their first records. A reset keeps them.
+    pub(super) grown: BTreeSet<String>,
+    /// For each topic that has repeated its offsets, the generation in which it last did so. A reset keeps them.
+    pub(super) incarnations: BTreeMap<String, u32>,
 }
 
 impl Default for Checkpoint {
     fn default() -> Checkpoint {
-        Checkpoint { version: VERSION, round: 0, step: 0, generation: 0, letters: 0, places: BTreeMap::new() }
+        let (places, grown, incarnations) = Default::default();
+        Checkpoint { version: VERSION, round: 0, step: 0, generation: 0, letters: 0, places, grown, incarnations }
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! Before a write, the cluster has committed the number of the round and the dead letters of all records that the write passes.
 
-use super::checkpoint::{Checkpoint, REPLAY_KEY, State};
+use super::checkpoint::{Checkpoint, REPLAY_KEY, State, partition_of};
 use super::inputs::{Item, Original, Round};
 use super::{Keeping, Outcome, Sink, SinkRecord, Swap, dead_letter};
 use crate::bad_record::Fault;
@@ -92,6 +92,7 @@ impl Delivery<'_> {
     }
 
     pub(super) async fn deliver(&mut self, round: Round) -> Result<()> {
+        self.pipeline.read_at = self.io.now();
         let mut items = round.items.into_iter();
         while !items.as_slice().is_empty() {
             let entries = self.convert_some(&mut items).await?;
@@ -163,8 +164,9 @@ impl Delivery<'_> {
             return Ok(Fate::Bad(Fault::new(PUT, self.job.class, &reason)));
         }
         *total += bytes;
+        let incarnation = self.position.incarnations.get(at.topic.as_str()).copied().unwrap_or(0);
         Ok(match decoded.and_then(|record| self.pipeline.transform(record)) {
-            Ok(Some(record)) => Fate::Pending(SinkRecord { record, at: at.clone(), offset: *offset }),
+            Ok(Some(record)) => Fate::Pending(SinkRecord { record, at: at.clone(), offset: *offset, incarnation }),
             Ok(None) => Fate::Filtered,
             Err(fault) => Fate::Bad(fault),
         })
@@ -207,7 +209,8 @@ impl Delivery<'_> {
         let (before, after) = self.checkpoints(batch);
         let is_early = self.job.connector.keeping() == Keeping::BeforeRecords && !records.is_empty();
         let next = if is_early { before.text() } else { after.text() };
-        let swap = Swap { expected: self.in_target.as_deref(), next: &next, generation: after.generation };
+        let partitions = &Vec::from_iter(after.places.keys().filter_map(|key| partition_of(key)));
+        let swap = Swap { expected: self.in_target.as_deref(), next: &next, generation: after.generation, partitions };
         let outcome = self.sink.write(&records, swap).await?;
         match &outcome {
             Outcome::Written => (self.position, self.in_target) = (after, Some(next)),

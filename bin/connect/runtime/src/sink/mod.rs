@@ -29,7 +29,7 @@ pub trait SinkConnector {
     /// The most records in one write.
     fn batch_records(&self) -> usize;
 
-    /// Whether offsets are versions in the target. The task then stops when a topic gets more partitions.
+    /// Whether a record replaces the earlier ones of its key. The task then stops when a topic gets more partitions.
     fn needs_fixed_partitions(&self) -> bool {
         false
     }
@@ -65,6 +65,16 @@ pub struct SinkRecord {
     pub at: TopicPartition,
     /// Its offset there.
     pub offset: i64,
+    /// Begins at 0, and grows when a user accepts a topic that has other records at offsets which the sink has read.
+    pub incarnation: u32,
+}
+
+impl SinkRecord {
+    /// A name of its topic that, with partition and offset, no other record has had.
+    #[must_use]
+    pub fn unique_topic(&self) -> String {
+        if self.incarnation == 0 { self.at.topic.to_string() } else { format!("{}~{}", self.at.topic, self.incarnation) }
+    }
 }
 
 /// The change of a checkpoint.
@@ -76,6 +86,8 @@ pub struct Swap<'a> {
     pub next: &'a str,
     /// Begins at 0, and grows when a user resets the offsets. In a version, it must outweigh the offset.
     pub generation: u32,
+    /// All partitions in the checkpoint, also those that the sink no longer reads.
+    pub partitions: &'a [TopicPartition],
 }
 
 /// The answer of a target that works. Bad records have their index in the batch, and the reason.

@@ -5,7 +5,7 @@ use super::checkpoint::{Checkpoint, Place, REPLAY_KEY, State, key_of, partition_
 use crate::limits::PARTITIONS_MAX;
 use crate::offset_store::OffsetStore;
 use crate::options::SinkJob;
-use crate::partitions::{Topics, all_of, bound, bounds, scan};
+use crate::partitions::{Topics, all_of, bound, bounds, high_watermark, scan};
 use crate::pipeline::RawRecord;
 use crate::{Error, Io, Result};
 use ottla_client_core::offsets::{EARLIEST, LATEST};
@@ -38,9 +38,10 @@ impl Resume<'_> {
     /// The result has a place for each partition of the topics.
     pub(super) async fn position(&self, in_target: Option<&str>, store: &mut OffsetStore) -> Result<Checkpoint> {
         let mut position = self.choose(in_target)?;
-        self.state.apply_edits(&mut position);
         let generation = position.generation.max(self.state.done.as_ref().map_or(0, |done| done.generation));
         position.generation = generation.saturating_add(self.state.is_edited().into());
+        self.note_changes(&mut position).await?;
+        self.state.apply_edits(&mut position);
         for (key, place) in &mut position.places {
             if let Some(at) = partition_of(key) {
                 self.check_place(&at, place).await?;
@@ -69,16 +70,39 @@ impl Resume<'_> {
         }
     }
 
+    /// Notes what has happened to the topics, before a user's edits remove the places that show it.
+    async fn note_changes(&self, position: &mut Checkpoint) -> Result<()> {
+        for (key, place) in &position.places {
+            let Some(at) = partition_of(key) else { continue };
+            let topic = self.topics.get(&at.topic);
+            if (self.state.is_reset || self.state.edits.contains_key(key)) && !self.fits(&at, place).await? {
+                position.incarnations.insert(at.topic.to_string(), position.generation);
+            } else if let Some(topic) = topic {
+                let has_grown = position.offset(&TopicPartition::new(&at.topic, topic.partitions - 1)).is_none();
+                let is_same = place.last.is_some() || place.topic_id == topic.id.to_string();
+                if position.grown.contains(&place.topic_id) || (has_grown && is_same && high_watermark(self.io, &at).await? > 0) {
+                    position.grown.insert(topic.id.to_string());
+                }
+            }
+        }
+        Ok(())
+    }
+
     /// A partition of another topic id counts as the same one if it has the target's last record, as a restored copy does.
+    async fn fits(&self, at: &TopicPartition, place: &Place) -> Result<bool> {
+        Ok(match (self.topics.get(&at.topic), place.last) {
+            (Some(topic), _) if topic.id.to_string() == place.topic_id => true,
+            (Some(topic), Some(last)) => at.partition < topic.partitions && self.has_record(at, last).await?,
+            (None, Some(_)) => false,
+            (_, None) => place.offset == 0,
+        })
+    }
+
     async fn check_place(&self, at: &TopicPartition, place: &mut Place) -> Result<()> {
         let Some(topic) = self.topics.get(&at.topic).filter(|topic| topic.id.to_string() != place.topic_id) else {
             return Ok(());
         };
-        let fits = match place.last {
-            Some(last) => at.partition < topic.partitions && self.has_record(at, last).await?,
-            None => place.offset == 0,
-        };
-        if !fits {
+        if !self.fits(at, place).await? {
             let cause = if place.topic_id.is_empty() { "restored from an older backup" } else { "deleted and created again" };
             let why = format!("the target has read {at} up to offset {}, but the topic was {cause}", place.offset);
             return Err(misfit(self.io, &why));
@@ -140,16 +164,20 @@ impl Resume<'_> {
                  set the offsets of topics that it no longer reads to null"
             )));
         }
-        let mut written =
-            position.places.iter().filter(|(_, place)| place.last.is_some()).filter_map(|(key, _)| partition_of(key));
-        if let Some(TopicPartition { topic, .. }) = written.find(|old| added.iter().any(|new| new.topic == old.topic)) {
-            let why = format!("topic {topic} has got more partitions, so offsets no longer order a key's records");
-            if self.job.connector.needs_fixed_partitions() {
-                return Err(misfit(self.io, &why));
-            }
-            self.io.warn(&format!("{why}; if the connector is behind or reads them again, an old one can replace a newer one"));
+        let Some(at) = added.iter().find(|at| position.grown.contains(&self.topics[&at.topic].id.to_string())) else {
+            return Ok(());
+        };
+        let why = format!("topic {} has got more partitions, so offsets no longer order a key's records", at.topic);
+        if !self.job.connector.needs_fixed_partitions() {
+            self.io.warn(&why);
+            return Ok(());
         }
-        Ok(())
+        let name = &self.io.names().connector;
+        Err(Error::Fatal(format!(
+            "{why}; create and fill the topic again, empty the target and run `ottla connect reset {name}`; or, if the sink had \
+             read all records from before the change, stop it and give {at} and all later ones an offset with \
+             `ottla connect offsets {name} --set FILE`"
+        )))
     }
 }
 

@@ -18,7 +18,7 @@ mod types;
 use crate::unchanged::nothing_to_keep;
 use crate::{BadRecords, checkpoint_changed, shortened};
 use names::{FORMAT, TableName};
-use options::Options;
+use options::{InsertMode, KeyMode, Options};
 use ottla_connect_data::Settings;
 use ottla_connect_postgres::{Answer, ServerError, Session, Statement};
 use ottla_connect_runtime::{Error, Findings, Io, Keeping, Outcome, Result, Sink, SinkConnector, SinkRecord, Swap, Work};
@@ -32,6 +32,12 @@ use table::Table;
 const SETTINGS: &str = "SELECT set_config('idle_in_transaction_session_timeout', '30s', true), \
     set_config('tcp_keepalives_idle', '20', true), set_config('tcp_keepalives_interval', '2', true), \
     set_config('lock_timeout', '10s', true), set_config('row_security', 'off', true), set_config('lc_monetary', 'C', true)";
+
+/// No timeout ends the session of a worker that has frozen in the middle of a batch, so its successor does.
+const END_FROZEN: &str = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = current_database() \
+    AND usename = session_user AND application_name = current_setting('application_name') AND backend_xid IS NOT NULL \
+    AND wait_event_type = 'Client' AND state_change < now() - interval '30 seconds'";
+const LOCK_TIMEOUT: &str = "55P03";
 
 /// The starts of the codes for which a row is to blame: values, constraints, limits and triggers. Some types report a wrong value
 /// as a syntax error.
@@ -71,6 +77,10 @@ impl SinkConnector for PostgresConnector {
     fn batch_records(&self) -> usize {
         self.0.batch_records
     }
+
+    fn needs_fixed_partitions(&self) -> bool {
+        self.0.deletes || (self.0.insert_mode != InsertMode::Insert && self.0.key_mode != KeyMode::Kafka)
+    }
 }
 
 /// The reason why a transaction does not commit.
@@ -95,7 +105,7 @@ fn outage(error: &ServerError) -> Error {
         "42501" => ". Give the role that right with GRANT; `ottla connect validate` names the statement",
         "42P10" => ". Give the table a primary key with the columns of the records' key",
         "42704" => ". Create the extension of that type",
-        "55P03" => ". End the session that holds the lock; pg_stat_activity lists it",
+        LOCK_TIMEOUT => ". End the session that holds the lock; pg_stat_activity lists it",
         _ => "",
     };
     Error::Outage(format!("{error}{remedy}"))
@@ -147,7 +157,7 @@ impl Sink for PostgresSink {
 
     fn write<'a>(&'a mut self, records: &'a [SinkRecord], swap: Swap<'a>) -> Work<'a, Outcome> {
         Box::pin(async move {
-            let (rows, bad) = self.rows(records)?;
+            let (rows, bad) = self.rows(records, swap)?;
             if !bad.is_empty() {
                 return Ok(Outcome::Bad(bad));
             }
@@ -164,7 +174,7 @@ impl Sink for PostgresSink {
 }
 
 impl PostgresSink {
-    fn rows(&self, records: &[SinkRecord]) -> Result<(Rows, BadRecords)> {
+    fn rows(&self, records: &[SinkRecord], swap: Swap<'_>) -> Result<(Rows, BadRecords)> {
         if self.options.truncates
             && let Some(record) = records.iter().find(|record| record.at.partition > 0)
         {
@@ -177,6 +187,13 @@ impl PostgresSink {
         let (mut rows, mut bad) = (Rows::new(), BadRecords::new());
         for (index, record) in records.iter().enumerate() {
             match self.options.row(&self.io, record) {
+                Ok(Some(row)) if row.operation == Operation::Truncate && self.options.may_share(&row.table, record, swap) => {
+                    return Err(Error::Fatal(format!(
+                        "a truncate in the topic {} would empty {}, which may have rows from elsewhere. Give each source table \
+                         its own table and its topic PREFIX.SCHEMA.TABLE, or set truncate.enabled=false and delete the rows yourself",
+                        record.at.topic, row.table
+                    )));
+                }
                 Ok(row) => rows.extend(row.map(|row| (index, row))),
                 Err(error) => bad.push((index, error.0)),
             }
@@ -218,7 +235,12 @@ impl PostgresSink {
         let names: BTreeSet<&TableName> = rows.iter().map(|(_, row)| &row.table).collect();
         let mut statements = vec![plain("BEGIN"), plain(SETTINGS), checkpoint::swap(&self.io, swap)];
         statements.extend(names.iter().map(|name| Table::describe(name)));
-        let answers = self.run(&statements).await?;
+        let answers = self.try_run(&statements).await?;
+        if answers.as_ref().is_err_and(|error| error.code == LOCK_TIMEOUT) {
+            self.run(&[plain("ROLLBACK")]).await?;
+            self.run(&[plain(END_FROZEN)]).await?;
+        }
+        let answers = answers.map_err(|error| outage(&error))?;
         if answers[2].count() != 1 {
             return Err(checkpoint_changed());
         }
@@ -226,6 +248,10 @@ impl PostgresSink {
     }
 
     async fn evolve<'a>(&mut self, tables: &mut Tables<'a>, index: usize, row: &'a Row) -> Result<(), Abort> {
+        if let Some(why) = tables.get(&row.table).and_then(|table| table::doubtful_addition(table, row)) {
+            // The loop first writes the records before this one, which may create the table.
+            return Err(if index == 0 { Error::Fatal(why).into() } else { Abort::BadRecords(Outcome::Refused(why)) });
+        }
         match table::evolution(tables.get(&row.table), row) {
             Ok(None) => Ok(()),
             Ok(Some(sql)) => {

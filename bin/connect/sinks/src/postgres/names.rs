@@ -65,6 +65,13 @@ impl Naming {
         Ok(TableName { schema: self.schema.as_ref().map(|schema| self.fill(schema, topic, value)).transpose()?, name })
     }
 
+    /// The table of a record without a value. `origin` ends with `SCHEMA.TABLE`, as the topic of a change event does.
+    pub fn table_by_origin(&self, topic: &str, origin: &str) -> Result<TableName, DataError> {
+        let fields = ["table", "schema", "name"].into_iter().zip(origin.rsplitn(3, '.'));
+        let source = Value::Map(fields.map(|(field, name)| (Value::string(field), Value::string(name))).collect());
+        self.table(topic, &Value::Map([(Value::string("source"), source)].into()))
+    }
+
     fn fill(&self, pieces: &[Piece], topic: &str, value: &Value) -> Result<String, DataError> {
         let mut name = String::new();
         for piece in pieces {

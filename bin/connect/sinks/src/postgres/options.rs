@@ -5,7 +5,7 @@ use super::names::Naming;
 use crate::known_topics;
 use crate::limits::BATCH_RECORDS_MAX;
 use crate::unchanged::Unchanged;
-use ottla_connect_data::Settings;
+use ottla_connect_data::{Chain, Settings};
 use ottla_connect_postgres::Login;
 
 const KEY_MODE: &str = "primary.key.mode";
@@ -57,6 +57,7 @@ pub(super) struct Options {
     pub batch_records: usize,
     pub unchanged: Unchanged,
     pub topics: Vec<String>,
+    pub chain: Chain,
     /// Entries of both lists are `FIELD` or `TOPIC:FIELD`.
     included: Vec<String>,
     excluded: Vec<String>,
@@ -80,6 +81,7 @@ impl Options {
             batch_records: settings.integer("batch.size", 500, 1..=BATCH_RECORDS_MAX) as usize,
             unchanged: Unchanged::read(settings),
             topics: known_topics(settings),
+            chain: Chain::read(settings),
             included: settings.list("field.include.list"),
             excluded: settings.list("field.exclude.list"),
         };

@@ -1,13 +1,13 @@
 //! [`Row`]: what one record does to which table.
 
-use super::names::TableName;
+use super::names::{FORMAT, TableName};
 use super::options::{InsertMode, KeyMode, Options};
 use crate::limits::COLUMNS_MAX;
 use crate::quoted;
 use crate::unchanged::nothing_to_keep;
 use ottla_connect_data::envelope::Change;
 use ottla_connect_data::{Data, DataError, Schema, Type, Value};
-use ottla_connect_runtime::{Io, SinkRecord};
+use ottla_connect_runtime::{Io, SinkRecord, Swap};
 use std::collections::BTreeSet;
 
 const SYSTEM_COLUMNS: [&str; 6] = ["tableoid", "xmin", "cmin", "xmax", "cmax", "ctid"];
@@ -71,13 +71,11 @@ impl Options {
             Change::Row(after) | Change::Upsert(after) => (Operation::Write(self.insert_mode), after),
             Change::Delete(_) | Change::Tombstone if !self.deletes => return ignored("delete"),
             Change::Truncate if !self.truncates => return ignored("truncate"),
-            // It names no table, but the event before it has deleted the row.
-            Change::Tombstone if self.naming.needs_source() => return Ok(None),
             Change::Delete(_) | Change::Tombstone => (Operation::Delete, Data::default()),
             Change::Truncate => (Operation::Truncate, Data::default()),
             Change::Message => return Ok(None),
         };
-        let table = self.naming.table(&record.topic, &record.value.value)?;
+        let table = self.table(read)?;
         let mut row = Row { table, operation, key: Vec::new(), others: Vec::new(), unchanged: Vec::new() };
         if operation == Operation::Truncate {
             return Ok(Some(row));
@@ -93,6 +91,31 @@ impl Options {
             self.add_others(&mut row, &others)?;
         }
         row.check_columns().map(|()| Some(row))
+    }
+
+    /// Compaction can leave only the tombstone of a delete. So a row goes only where its tombstone would find it.
+    fn table(&self, SinkRecord { record, at, .. }: &SinkRecord) -> Result<TableName, DataError> {
+        let by_value = || self.naming.table(&record.topic, &record.value.value);
+        if !self.deletes || !self.naming.needs_source() || record.key.value.is_null() {
+            return by_value();
+        }
+        let origin = record.key.schema.as_ref().and_then(|schema| schema.name()?.strip_suffix(".Key"));
+        match self.naming.table_by_origin(&record.topic, origin.unwrap_or(at.topic.as_str())) {
+            Ok(table) if record.value.value.is_null() || table == by_value()? => Ok(table),
+            Ok(_) | Err(_) => Err(DataError(format!(
+                "a tombstone with this key can't name the row's table. Use ${{topic}} in {FORMAT}, and the transform RegexRouter"
+            ))),
+        }
+    }
+
+    /// Whether the table of a truncate may also have rows from another topic, or from another table of the source.
+    pub fn may_share(&self, table: &TableName, SinkRecord { record, at, .. }: &SinkRecord, swap: Swap<'_>) -> bool {
+        let source = |field: &str| record.value.value.get("source").and_then(|source| source.get_str(field));
+        let origin = source("schema").or(source("db")).zip(source("table"));
+        let has_own_topic = origin.is_some_and(|(schema, name)| at.topic.ends_with(&format!(".{schema}.{name}")));
+        let table_of = |topic: &str| self.naming.table_by_origin(&self.chain.route(topic)?, topic).ok();
+        let mut others = swap.partitions.iter().filter(|other| other.topic != at.topic);
+        !has_own_topic || others.any(|other| table_of(other.topic.as_str()).is_none_or(|found| found == *table))
     }
 
     fn add_others(&self, row: &mut Row, fields: &[(&str, Data)]) -> Result<(), DataError> {
@@ -142,7 +165,7 @@ impl Options {
 
 fn coordinates(read: &SinkRecord) -> Vec<(&'static str, Data)> {
     vec![
-        ("__connect_topic", Data::string(&read.at.topic)),
+        ("__connect_topic", Data::string(&read.unique_topic())),
         ("__connect_partition", Data::new(&Schema::new(Type::Int32), Value::Int32(read.at.partition))),
         ("__connect_offset", Data::new(&Schema::new(Type::Int64), Value::Int64(read.offset))),
     ]

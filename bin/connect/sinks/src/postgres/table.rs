@@ -3,7 +3,7 @@
 use super::names::TableName;
 use super::row::{Cell, Row};
 use super::{text, types};
-use ottla_connect_data::DataError;
+use ottla_connect_data::{DataError, Schema, Type};
 use ottla_connect_postgres::{Answer, Statement, quote_identifier, quote_literal};
 use std::collections::BTreeMap;
 
@@ -54,6 +54,27 @@ pub(super) fn evolution(table: Option<&Table>, row: &Row) -> Result<Option<Strin
     // The rows that exist have no value for a new column, so it allows null.
     let additions = missing.map(|cell| Ok(format!("ADD COLUMN {}", definition(cell)?))).collect::<Result<Vec<_>, DataError>>()?;
     Ok((!additions.is_empty()).then(|| format!("ALTER TABLE {} {}", row.table, additions.join(", "))))
+}
+
+/// Why a person must add a column of the row, if its default could give the table's rows a value that they never had.
+pub(super) fn doubtful_addition(table: &Table, row: &Row) -> Option<String> {
+    let cell = row.cells().find(|cell| !table.columns.contains_key(&cell.column) && may_have_stand_in(&cell.schema))?;
+    Some(format!(
+        "the default of a new column may stand for a function such as now(), so its values in the old rows are unknown. Run: \
+         ALTER TABLE {} ADD COLUMN {} {}; add the source's DEFAULT if that is a constant, or else reset the source. Then restart \
+         the sink",
+        row.table,
+        quote_identifier(&cell.column),
+        types::of(&cell.schema)
+    ))
+}
+
+/// Debezium gives a function as the zero of its type, such as 1970, the UUID of zeros, or an empty text.
+fn may_have_stand_in(schema: &Schema) -> bool {
+    let Some(default) = schema.default().filter(|_| !matches!(schema.kind(), Type::Boolean)) else { return false };
+    let Ok(text) = text::of(schema, default, &types::of(schema)) else { return false };
+    let is_zero = text.contains('0') && text.trim_start_matches("1970-01-01").chars().all(|it| "0 .:+-TZPYMDHS".contains(it));
+    is_zero || default.as_i64() == Some(0) || text.is_empty() || text == "{}"
 }
 
 fn creation(row: &Row) -> Result<String, DataError> {

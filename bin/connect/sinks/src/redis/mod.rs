@@ -53,6 +53,10 @@ impl SinkConnector for RedisConnector {
     fn batch_records(&self) -> usize {
         BATCH_RECORDS
     }
+
+    fn needs_fixed_partitions(&self) -> bool {
+        self.0.kind != Kind::Stream
+    }
 }
 
 fn checkpoint_key(io: &Io) -> Key {

@@ -68,7 +68,12 @@ impl Options {
         }
         settings.only("redis.cluster", "false");
         settings.only("redis.charset", "UTF-8");
-        settings.java_only(&["redis.pool", "redis.multiexec", "redis.wait.replicas", "redis.wait.timeout"]);
+        if settings.integer("redis.wait.replicas", 0, 0..=i32::MAX.into()) > 0 {
+            let remedy =
+                "The sink does not wait for replicas. Remove it: after a failover, the sink writes again what Redis has lost.";
+            settings.problem("redis.wait.replicas", remedy);
+        }
+        settings.java_only(&["redis.pool", "redis.multiexec", "redis.wait.timeout"]);
         Options {
             login: Login::read(settings),
             kind,

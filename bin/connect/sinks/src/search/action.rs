@@ -6,9 +6,7 @@ use crate::document::{Content, Document, Edit, Encoding, row_after};
 use crate::key;
 use crate::limits::ID_BYTES_MAX;
 use ottla_connect_data::{Data, DataError, json};
-use ottla_connect_runtime::{Error, Result, SinkRecord};
-
-const OFFSET_BITS: u32 = 48;
+use ottla_connect_runtime::{Result, SinkRecord};
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Key {
@@ -26,15 +24,7 @@ pub(super) struct Action {
 }
 
 pub(super) fn partition_name(record: &SinkRecord) -> String {
-    format!("{}+{}", record.at.topic, record.at.partition)
-}
-
-/// The offset, but higher than all versions from before the last reset.
-pub(super) fn version(generation: u32, offset: i64) -> Result<u64> {
-    if offset >> OFFSET_BITS != 0 || generation >> (63 - OFFSET_BITS) != 0 {
-        return Err(Error::Fatal("the offset or the number of resets is too high for a version. Set write.method=upsert".into()));
-    }
-    Ok(u64::from(generation) << OFFSET_BITS | offset.unsigned_abs())
+    format!("{}+{}", record.unique_topic(), record.at.partition)
 }
 
 impl Options {

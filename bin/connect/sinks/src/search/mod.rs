@@ -1,6 +1,6 @@
 //! The sink to Elasticsearch and OpenSearch.
 //!
-//! They have no transactions, so a batch can come again. A record's offset is its document's version, and the engine keeps the
+//! They have no transactions, so a batch can come again. A record's offset is in its document's version, and the engine keeps the
 //! highest. The sink notes which versions it has sent. So it can tell a repetition from an update that a foreign version drops.
 
 mod action;
@@ -10,10 +10,11 @@ mod checkpoint;
 mod client;
 mod index;
 mod options;
+mod version;
 
 use crate::document::{Document, Edit, Encoding, complete, incomplete_keys};
-use crate::{BadRecords, checkpoint_changed};
-use action::{Action, Key, partition_name, version};
+use crate::{BadRecords, checkpoint_changed, key};
+use action::{Action, Key, partition_name};
 use bulk::Verdict;
 use checkpoint::{Sent, Stored};
 use client::{Answer, Client, segment, stranger};
@@ -68,7 +69,7 @@ impl SinkConnector for SearchConnector {
     }
 
     fn needs_fixed_partitions(&self) -> bool {
-        !self.options.is_upsert && !self.options.ignores_key.is_for_all
+        !self.options.ignores_key.is_for_all
     }
 }
 
@@ -176,15 +177,13 @@ impl SearchSink {
     /// The actions, and what the connector has sent after them.
     fn actions(&self, records: &[SinkRecord], edits: Vec<Edit<Key>>, generation: u32) -> Result<(Vec<Action>, Sent)> {
         let (options, mut sent, mut actions) = (&self.client.options, self.stored.sent.clone(), Vec::new());
+        let (connector, generation) = (key::of_checkpoint(&self.client.io), u64::from(generation));
+        sent.retain(|_, highest| version::generation(*highest) == generation);
         for edit in edits {
             let record = &records[edit.record];
             let has_version = !options.is_upsert && !options.ignores_key.is_on(&record.record.topic);
-            let version = has_version.then(|| version(generation, record.offset)).transpose()?;
-            if let Some(version) = version {
-                let highest = sent.entry(partition_name(record)).or_default();
-                *highest = version.max(*highest);
-            }
-            actions.push(options.action(edit, version));
+            let next = || version::next(&mut sent, &connector, partition_name(record), generation, record.offset.unsigned_abs());
+            actions.push(options.action(edit, has_version.then(next).transpose()?));
         }
         Ok((actions, sent))
     }
@@ -201,7 +200,9 @@ impl SearchSink {
                     let partition = partition_name(record);
                     let was_dropped =
                         self.stored.dropped.get(&partition).zip(action.version).is_some_and(|(all, it)| all.contains(&it));
-                    let is_own = !was_dropped && action.version.max(current) <= sent_before.get(&partition).copied();
+                    let is_own = !was_dropped
+                        && current.map(version::tag) == action.version.map(version::tag)
+                        && action.version.max(current) <= sent_before.get(&partition).copied();
                     if !is_own && !overwritten.contains(&action.key) {
                         self.stored.dropped.entry(partition).or_default().extend(action.version);
                         bad.push((action.record, self.foreign_version()));

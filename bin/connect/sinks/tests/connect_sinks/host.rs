@@ -16,6 +16,7 @@ type Site = dyn FnMut(&HttpRequest<'_>) -> (u16, String);
 pub struct Peer {
     stream: Option<Rc<RefCell<Stream>>>,
     site: Option<Rc<RefCell<Site>>>,
+    pub incarnation: u32,
     unread: BytesMut,
     now: Rc<Cell<Duration>>,
 }
@@ -36,10 +37,12 @@ impl Peer {
 
     /// Writes one batch, which swaps the checkpoint `old` for `new`. The records get the offsets from 10 on.
     pub fn write(self, class: Class, settings: &str, records: &[Record]) -> Result<Outcome> {
-        let at = TopicPartition::new(&"t".into(), 0);
-        let records = records.iter().cloned().zip(10..).map(|(record, offset)| SinkRecord { record, at: at.clone(), offset });
+        let at = |record: &Record| TopicPartition::new(&record.topic.to_lowercase().into(), 0);
+        let (partitions, incarnation) = (&Vec::from_iter(records.iter().map(at)), self.incarnation);
+        let records =
+            records.iter().cloned().zip(10..).map(|(record, offset)| SinkRecord { at: at(&record), record, offset, incarnation });
         let mut sink = finish(connector(class, settings).open(&self.io()))?;
-        finish(sink.write(&Vec::from_iter(records), Swap { expected: Some("old"), next: "new", generation: 0 }))
+        finish(sink.write(&Vec::from_iter(records), Swap { expected: Some("old"), next: "new", generation: 0, partitions }))
     }
 
     pub fn check(self, class: Class, settings: &str) -> Findings {
@@ -58,7 +61,7 @@ pub fn config(settings: &str) -> Config {
         .collect()
 }
 
-fn connector(class: Class, settings: &str) -> Box<dyn SinkConnector> {
+pub fn connector(class: Class, settings: &str) -> Box<dyn SinkConnector> {
     let (Build::Sink(build), mut settings) = (class.build, Settings::new(&config(settings))) else { panic!("a source") };
     let connector = build(&mut settings);
     assert_eq!(settings.finish().problems, []);

@@ -5,5 +5,6 @@ mod postgres;
 mod redis;
 mod search;
 mod settings;
+mod unwrap;
 #[path = "../connect_simulation/targets/wire.rs"]
 mod wire;

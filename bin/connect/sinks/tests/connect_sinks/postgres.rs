@@ -4,7 +4,7 @@ use crate::host::{Peer, assert_outage, bad, record};
 use crate::wire::PostgresWire;
 use ottla_connect_data::envelope::PLACEHOLDER;
 use ottla_connect_data::{Data, Field, Record, Schema, Type, Value};
-use ottla_connect_runtime::{Outcome, Result};
+use ottla_connect_runtime::{Error, Outcome, Result};
 use ottla_connect_sinks::POSTGRES;
 use ottla_connect_sinks::limits::{COLUMNS_MAX, NAME_BYTES_MAX, QUOTED_BYTES_MAX};
 use std::sync::mpsc::channel;
@@ -15,6 +15,15 @@ const SETTINGS: &str = "connection.url=jdbc:postgresql://db.invalid/copy?sslmode
 /// Each table has the column `id` and one more, as `TYPE` or `TYPE/MODIFIER`. `answer` gives the count or the error of a statement.
 /// Also returns the statements after the look at the catalog, each followed by its parameters.
 fn write(
+    column: [&'static str; 2],
+    records: &[Record],
+    answer: impl Fn(&str) -> Result<u8, &'static str> + 'static,
+) -> (Result<Outcome>, Vec<String>) {
+    write_with("", column, records, answer)
+}
+
+fn write_with(
+    more: &str,
     column: [&'static str; 2],
     records: &[Record],
     answer: impl Fn(&str) -> Result<u8, &'static str> + 'static,
@@ -30,7 +39,7 @@ fn write(
             Ok((if sql.contains("pg_class") { columns.into() } else { Vec::new() }, format!("DONE {}", answer(sql)?)))
         })
     });
-    (peer.write(POSTGRES, SETTINGS, records), logged.try_iter().skip(4).flatten().collect())
+    (peer.write(POSTGRES, &format!("{SETTINGS} {more}"), records), logged.try_iter().skip(4).flatten().collect())
 }
 
 fn row(topic: &str, names: &[&str], data: &Data) -> Record {
@@ -147,5 +156,65 @@ fn no_column_drops_a_part_of_a_value() {
     ] {
         let records = [kept, rounded].map(|text| row("t", &["a"], &Data::string(text)));
         assert_eq!(bad(write(["a", column], &records, |_| Ok(1)).0, "would round"), [1], "{column}");
+    }
+}
+
+fn tombstone(topic: &str) -> Record {
+    Record { value: Data::default(), ..row(topic, &["a"], &Data::string("x")) }
+}
+
+/// An event of the table `s.a`.
+fn event(topic: &str, operation: &str) -> Record {
+    record(topic, "null", &format!(r#"{{"op":"{operation}","source":{{"connector":"c","schema":"s","table":"a"}}}}"#))
+}
+
+#[test]
+fn a_tombstone_alone_finds_the_table_of_its_source() {
+    let send =
+        |record| write_with("collection.name.format=${source.schema}.${source.table}", ["a", "text"], &[record], |_| Ok(1));
+    let schema = Schema::of_fields(vec![Field::new("id", Schema::new(Type::Int32))]).named("p.s.a.Key");
+    for record in [tombstone("p.s.a"), Record { key: Data::structure(&schema, [Value::Int32(7)]), ..tombstone("routed") }] {
+        assert_eq!(send(record).1, [r#"DELETE FROM "s"."a" WHERE "id" = $1"#, "7", "COMMIT"]);
+    }
+    for record in [tombstone("routed"), Record { value: event("t", "d").value, ..tombstone("p.s.b") }] {
+        assert_eq!(bad(send(record).0, "RegexRouter"), [0]);
+    }
+}
+
+#[test]
+fn a_truncate_empties_no_shared_table() {
+    for (format, topic, is_shared) in
+        [("${topic}", "p.s.a", false), ("all", "p.s.a", true), ("${source.table}", "p.s.a", true), ("${topic}", "routed", true)]
+    {
+        let settings = format!("truncate.enabled=true collection.name.format={format}");
+        let (outcome, sent) = write_with(&settings, ["a", "text"], &[tombstone("p.other.a"), event(topic, "t")], |_| Ok(1));
+        assert_eq!(matches!(outcome, Err(Error::Fatal(why)) if why.contains("truncate.enabled=false")), is_shared, "{format}");
+        assert_eq!(sent.iter().any(|sql| sql.starts_with("TRUNCATE")), !is_shared);
+    }
+}
+
+#[test]
+fn old_rows_get_no_stand_in_for_a_function() {
+    let send = |records: &[Record]| write_with("schema.evolution=basic", ["a", "text"], records, |_| Ok(1));
+    let added = |schema: Schema, default: Value| row("t", &["b"], &Data::new(&schema.with_default(default.clone()), default));
+    for record in [
+        added(Schema::new(Type::Int64).named("io.debezium.time.MicroTimestamp"), Value::Int64(0)),
+        added(Schema::new(Type::String).named("io.debezium.time.ZonedTimestamp"), "1970-01-01T00:00:00.000000Z".into()),
+        added(Schema::new(Type::String), "00000000-0000-0000-0000-000000000000".into()),
+    ] {
+        let records = [tombstone("t"), record];
+        assert!(matches!(send(&records).0, Ok(Outcome::Refused(_))));
+        assert!(matches!(send(&records[1..]).0, Err(Error::Fatal(why)) if why.contains(r#"ADD COLUMN "b""#)));
+    }
+    assert!(send(&[added(Schema::new(Type::Int32), Value::Int32(10))]).1[0].ends_with("'10'"));
+}
+
+#[test]
+fn only_a_lock_on_the_checkpoint_ends_a_frozen_session() {
+    for (verb, ends) in [("UPDATE", true), ("DELETE", false)] {
+        let answer = move |sql: &str| if sql.starts_with(verb) { Err("55P03") } else { Ok(1) };
+        let (outcome, sent) = write(["a", "text"], &[tombstone("t")], answer);
+        assert_outage(outcome, "55P03");
+        assert_eq!(sent.iter().any(|sql| sql.contains("pg_terminate_backend")), ends);
     }
 }

@@ -83,3 +83,9 @@ fn a_transaction_counts_only_if_all_its_commands_succeed() {
     assert!(matches!(outcome, Err(Error::Fatal(why)) if why.contains("ottla connect reset c")));
     assert_eq!(sent.last().unwrap(), "DEL|_ottla-connect:g:c");
 }
+
+#[test]
+fn the_order_of_fields_does_not_change_a_key() {
+    let records = [r#"{"a":1,"b":2}"#, r#"{"b":2,"a":1}"#, r#"{"b":1,"a":2}"#].map(|key| record("t", key, "null"));
+    assert_eq!(write("redis.command=SET", &records, &[]).1[..3], ["DEL|t:1:2", "DEL|t:1:2", "DEL|t:2:1"]);
+}

@@ -17,9 +17,9 @@ fn write(settings: &str, records: &[Record], answers: Vec<(u16, Json)>) -> (Resu
     (peer.write(SEARCH, &format!("{URL} {settings}"), records), logged.try_iter().collect())
 }
 
-/// The connector has sent the versions up to 11 before. The last answer repeats, and the checkpoint stays.
+/// The connector has sent the offsets up to 11 before, with the tag 0. The last answer repeats, and the checkpoint stays.
 fn engine(mut answers: Vec<(u16, Json)>) -> (Peer, Receiver<String>) {
-    let (mut stored, (log, logged)) = (json!({"version": 1, "checkpoint": "old", "sent": {"t+0": 11}}), channel());
+    let (mut stored, (log, logged)) = (json!({"version": 1, "checkpoint": "old", "sent": {"t+0": 11 << 12}}), channel());
     let peer = Peer::site(move |request| {
         if request.method == "POST" {
             log.send(String::from_utf8(request.body.to_vec()).unwrap()).unwrap();
@@ -51,7 +51,7 @@ fn with_keys(keys: &[&str]) -> Vec<Record> {
 #[test]
 fn a_record_stays_within_its_two_lines() {
     let (outcome, sent) = write("", &[record("T", r#"{"id":"\"}}\n"}"#, r#""{\n\"a\": \"\\n\"\n}""#)], vec![items(&[DONE])]);
-    let lines = [r#"{"index":{"_index":"t","_id":"\"}}\n","version_type":"external","version":10}}"#, r#"{"a":"\n"}"#, ""];
+    let lines = [r#"{"index":{"_index":"t","_id":"\"}}\n","version_type":"external","version":40960}}"#, r#"{"a":"\n"}"#, ""];
     assert_eq!((outcome, sent), (Ok(Outcome::Written), vec![lines.join("\n")]));
 }
 
@@ -99,7 +99,8 @@ fn a_request_that_is_too_large_is_halved() {
 
 #[test]
 fn only_a_repetition_may_lose_against_a_version() {
-    let conflicts = ["current version [11]", "current version [90]", "current version [12]"].map(|reason| (409, "", reason));
+    let conflicts =
+        ["current version [45056]", "current version [368640]", "current version [49152]"].map(|reason| (409, "", reason));
     let (peer, _bodies) = engine(vec![items(&conflicts)]);
     for start in ["first", "second"] {
         let outcome = peer.clone().write(SEARCH, URL, &with_keys(&["1", "2", "3"]));
@@ -131,4 +132,25 @@ fn a_nested_decimal_is_a_number_as_its_mapping_says() {
     let value = Data::structure(&Schema::of_fields(vec![Field::new("a", Schema::new(Type::Array(decimal)))]), [list]);
     let sent = write("", &[Record::new("t".into(), Data::string("k"), value)], vec![items(&[DONE])]).1;
     assert_eq!(sent[0].lines().last(), Some(r#"{"a":[1.5]}"#));
+}
+
+#[test]
+fn a_version_of_another_partition_is_no_repetition_even_below_the_sent_ones() {
+    let outcome = write("", &with_keys(&["1"]), vec![items(&[(409, "", "current version [40961]")])]).0;
+    assert_eq!(bad(outcome, "another partition"), [0]);
+    // These two names have the same hash.
+    let sent = write("", &["an", "c0"].map(|topic| record(topic, "1", "{}")), vec![items(&[DONE, DONE])]).1;
+    let tag = |line| serde_json::from_str::<Json>(line).unwrap()["index"]["version"].as_u64().unwrap() % 4096;
+    let tags = Vec::from_iter(sent[0].lines().step_by(2).map(tag));
+    assert_eq!(tags[0] + 1, tags[1]);
+}
+
+#[test]
+fn a_topic_that_was_created_again_has_new_ids() {
+    for (incarnation, id) in [(0, "t+0+10"), (2, "t~2+0+10")] {
+        let (mut peer, bodies) = engine(vec![items(&[DONE])]);
+        peer.incarnation = incarnation;
+        peer.write(SEARCH, &format!("{URL} key.ignore=true"), &with_keys(&["1"])).unwrap();
+        assert!(bodies.try_recv().unwrap().contains(id));
+    }
 }

@@ -1,6 +1,6 @@
 //! Wrong settings name their remedy.
 
-use crate::host::config;
+use crate::host::{config, connector};
 use ottla_connect_data::Report;
 use ottla_connect_runtime::Connector;
 use ottla_connect_sinks::limits::BATCH_RECORDS_MAX;
@@ -9,6 +9,7 @@ use ottla_connect_sinks::{POSTGRES, REDIS, SEARCH};
 const TABLES: &str = "connector.class=JdbcSink connection.url=jdbc:postgresql://db.invalid/copy connection.username=u";
 const INDEX: &str = "connector.class=ElasticsearchSink connection.url=http://search.invalid:9200";
 const CACHE: &str = "connector.class=RedisSink redis.uri=redis://cache.invalid";
+const UNWRAP: &str = "transforms=u transforms.u.type=ExtractNewRecordState";
 
 fn read(base: &str, more: &str) -> Report {
     Connector::read(&[POSTGRES, REDIS, SEARCH], &config(&format!("name=c topics=t {base} {more}"))).1
@@ -39,6 +40,9 @@ fn each_mistake_is_one_problem_with_a_remedy_and_without_the_password() {
         (CACHE, "redis.command=ZADD", "HSET"),
         (CACHE, "redis.command=SET redis.type=HASH", "Remove one"),
         (CACHE, "redis.cluster=true", "false"),
+        (CACHE, "redis.wait.replicas=1", "Remove it"),
+        (CACHE, &format!("{UNWRAP} transforms.u.delete.tombstone.handling.mode=rewrite"), "rewrite-with-tombstone"),
+        (CACHE, &format!("{UNWRAP} transforms.u.route.by.field=a"), "to the source"),
         (CACHE, "redis.key=", "${topic}"),
     ] {
         let problems = read(base, mistake).problems;
@@ -57,5 +61,17 @@ fn settings_that_tune_java_get_a_warning() {
     ] {
         let report = read(base, more);
         assert_eq!((report.problems, report.warnings.len()), (vec![], 1), "{more}");
+    }
+}
+
+#[test]
+fn sinks_that_replace_by_key_need_fixed_partitions() {
+    for (class, base, replacing, appending) in [
+        (POSTGRES, TABLES, "insert.mode=upsert primary.key.mode=record_key", ""),
+        (SEARCH, INDEX, "write.method=upsert", "key.ignore=true"),
+        (REDIS, CACHE, "redis.command=SET", ""),
+    ] {
+        let needs = |more| connector(class, &format!("{} {more}", base.split_once(' ').unwrap().1)).needs_fixed_partitions();
+        assert_eq!([replacing, appending].map(needs), [true, false], "{base}");
     }
 }

@@ -5,6 +5,7 @@ mod files;
 mod limits;
 mod positions;
 mod probe;
+mod registry;
 mod settings;
 
 pub use probe::PROBE;

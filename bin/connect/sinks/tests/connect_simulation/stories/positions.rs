@@ -116,7 +116,7 @@ fn a_sink_finds_new_topics_and_partitions_unless_offsets_are_versions() {
         story.produce_to("lineage", 0, "other").await;
         story.cluster.client().create_partitions_async(TOPIC, 2, None).await.unwrap();
         story.produce_to(TOPIC, 1, "c").await;
-        story.assert_warns("an old one can replace a newer one");
+        story.assert_warns("no longer order");
         story.cluster.client().delete_topic_async("linen").await.unwrap();
         story.produce("d").await;
         story.start_with("versions=true").await;
@@ -185,5 +185,41 @@ fn a_new_sink_begins_at_the_offsets_of_its_group_or_where_its_settings_say() {
         story.produce_to("other", 0, "new").await;
         story.start().await;
         assert_eq!(target(), "b new");
+    });
+}
+
+#[test]
+fn added_partitions_stop_a_sink_with_keys_also_after_a_reset() {
+    tell(&[SINK, "versions=true"], async |story| {
+        story.produce("a1").await;
+        story.start().await;
+        story.cluster.client().create_partitions_async(TOPIC, 2, None).await.unwrap();
+        story.produce_to(TOPIC, 1, "a2").await;
+        story.assert_fails("has got more partitions");
+        story.alter(json!({"kafka_topic": TOPIC, "kafka_partition": 1}), json!({"kafka_offset": 0})).await.unwrap();
+        story.start().await;
+        story.reset().await;
+        story.assert_fails("has got more partitions");
+        story.cluster.client().delete_topic_async(TOPIC).await.unwrap();
+        story.produce("a3").await;
+        story.reset().await;
+        assert_eq!(target(), "a1 a2 a3");
+    });
+}
+
+#[test]
+fn only_a_topic_that_is_created_again_gets_another_incarnation() {
+    tell(&[SINK], async |story| {
+        story.produce("a").await;
+        story.start().await;
+        for (is_new, incarnation) in [(false, 0), (true, 2), (false, 2)] {
+            if is_new {
+                story.cluster.client().delete_topic_async(TOPIC).await.unwrap();
+                story.produce("b").await;
+            }
+            story.reset().await;
+            assert_eq!(TARGET.with_borrow(|target| target.incarnation), incarnation);
+        }
+        assert_eq!(target(), "a a b b");
     });
 }

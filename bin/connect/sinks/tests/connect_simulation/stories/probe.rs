@@ -15,6 +15,8 @@ pub struct Words {
     words: Vec<String>,
     pub checkpoint: Option<String>,
     pub generation: u32,
+    /// That of the last record.
+    pub incarnation: u32,
     /// It refuses a word with `!`, unless this has it.
     pub mended: Vec<&'static str>,
     /// It accepts connections, but no records.
@@ -74,6 +76,7 @@ impl Sink for Probe {
             if target.is_full && !words.is_empty() {
                 return Err(Error::Outage("the target is full".into()));
             }
+            target.incarnation = records.last().map_or(target.incarnation, |last| last.incarnation);
             target.words.extend(words.into_iter().map(str::to_owned));
             (target.checkpoint, target.generation) = (Some(swap.next.to_owned()), swap.generation);
             Ok(Outcome::Written)
