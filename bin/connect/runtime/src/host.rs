@@ -40,6 +40,8 @@ pub trait Host {
     fn drive<'a>(&'a self, step: &'a mut dyn FnMut(&mut Exchange) -> Poll<()>) -> Work<'a, ()>;
     /// The names of the topics that `topics.regex` may choose: no internal ones, and only those that the owner may describe.
     fn topic_names(&self) -> Work<'_, Vec<String>>;
+    /// The settings of a topic, with their defaults.
+    fn topic_configs<'a>(&'a self, name: &'a str) -> Work<'a, Vec<(String, String)>>;
     /// Creates a topic unless it exists. Fails if it is missing and the connector's owner may not create it.
     fn ensure_topic<'a>(&'a self, name: &'a str, shape: &'a TopicShape) -> Work<'a, ()>;
     /// Fails unless the connector's owner has this right, and for the worker's own topics. The task asks before each batch.

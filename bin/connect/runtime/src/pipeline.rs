@@ -81,8 +81,12 @@ impl Pipeline {
     }
 
     /// `None` if a transform drops the record.
-    pub(crate) fn transform(&mut self, record: Record) -> Result<Option<Record>, Fault> {
-        self.chain.apply(record).map_err(|error| Fault::new("TRANSFORMATION", error.class, &error))
+    pub(crate) fn transform(&mut self, io: &Io, record: Record) -> Result<Option<Record>, Fault> {
+        let result = self.chain.apply(record);
+        if let Some(warning) = self.chain.take_warning() {
+            io.warn(&warning);
+        }
+        result.map_err(|error| Fault::new("TRANSFORMATION", error.class, &error))
     }
 
     pub(crate) fn encode(&mut self, record: &Record, now_ms: i64) -> Result<RawRecord, Unconverted> {

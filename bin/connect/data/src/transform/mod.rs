@@ -133,6 +133,14 @@ impl Chain {
         Some(record.topic.into())
     }
 
+    /// What a user should know about the last record.
+    pub fn take_warning(&mut self) -> Option<String> {
+        self.0.iter_mut().find_map(|step| {
+            let Transform::Outbox(outbox) = &mut step.transform else { return None };
+            outbox.warning.take()
+        })
+    }
+
     /// The record after all transforms, unless one of them drops it.
     pub fn apply(&mut self, mut record: Record) -> Result<Option<Record>, TransformError> {
         for step in &mut self.0 {

@@ -21,6 +21,7 @@ pub struct Outbox {
     expansion: Option<Expansion>,
     nulls: Nulls,
     router: RegexRouter,
+    pub warning: Option<String>,
 }
 
 /// A further column that the event gets.
@@ -62,6 +63,7 @@ impl Outbox {
             expansion: Expansion::read(settings),
             nulls: Nulls::read(settings),
             router: router?,
+            warning: None,
         })
     }
 
@@ -71,8 +73,16 @@ impl Outbox {
         }
         let Change::Upsert(row) = Change::of(&record.value)? else { return Ok(None) };
         if record.value.value.get_str("op") == Some("u") {
-            let refusal = "a row of the outbox was updated; to drop updates, set table.op.invalid.behavior=warn";
-            return if self.refuses_updates { Err(DataError::new(refusal)) } else { Ok(None) };
+            if self.refuses_updates {
+                return Err(DataError::new(
+                    "a row of the outbox was updated; to drop updates, set table.op.invalid.behavior=warn",
+                ));
+            }
+            self.warning = Some(format!(
+                "a row of the outbox {} was updated; updates give no event and count as filtered, so insert a new row instead",
+                record.topic
+            ));
+            return Ok(None);
         }
         let route = self.nulls.field(&row, &self.route)?.value;
         let route = route.as_str().ok_or_else(|| wrong(&self.route, &route, "a string"))?;

@@ -56,9 +56,11 @@ pub fn welcome() -> Vec<u8> {
     [message(b'R', &[0; 4]), message(b'Z', b"I")].concat()
 }
 
-/// `|` separates the columns.
+/// `|` separates the columns, and `NULL` is none.
 pub fn row(columns: &str) -> Vec<u8> {
-    let columns = Vec::from_iter(columns.split('|').map(|text| [&(text.len() as u32).to_be_bytes(), text.as_bytes()].concat()));
+    let column =
+        |text: &str| if text == "NULL" { vec![0xFF; 4] } else { [&(text.len() as u32).to_be_bytes(), text.as_bytes()].concat() };
+    let columns = Vec::from_iter(columns.split('|').map(column));
     message(b'D', &[&(columns.len() as u16).to_be_bytes()[..], &columns.concat()].concat())
 }
 
@@ -113,6 +115,9 @@ impl Host for Script {
         unreachable!()
     }
     fn topic_names(&self) -> Work<'_, Vec<String>> {
+        unreachable!()
+    }
+    fn topic_configs<'a>(&'a self, _: &'a str) -> Work<'a, Vec<(String, String)>> {
         unreachable!()
     }
     fn ensure_topic<'a>(&'a self, _: &'a str, _: &'a TopicShape) -> Work<'a, ()> {

@@ -34,11 +34,13 @@ pub(super) struct Place {
     pub(super) offset: i64,
     /// Offset and checksum of the furthest record that the target may have.
     pub(super) last: Option<(i64, u32)>,
+    /// Of a sink that deletes by key: no tombstone that the target needs was compacted before this time.
+    pub(super) current_ms: Option<i64>,
 }
 
 impl Place {
     pub(super) fn new(topic_id: impl ToString, offset: i64) -> Place {
-        Place { topic_id: topic_id.to_string(), offset, last: None }
+        Place { topic_id: topic_id.to_string(), offset, last: None, current_ms: None }
     }
 }
 
@@ -51,6 +53,8 @@ pub(super) struct Checkpoint {
     pub(super) generation: u32,
     /// [`State::letters`] at the time of the write.
     pub(super) letters: u64,
+    /// The number of dead letters that replays and resets have passed.
+    pub(super) passed_letters: u64,
     pub(super) places: BTreeMap<String, Place>,
     /// The ids of the topics that have got more partitions after their first records. A reset keeps them.
     pub(super) grown: BTreeSet<String>,
@@ -61,7 +65,17 @@ pub(super) struct Checkpoint {
 impl Default for Checkpoint {
     fn default() -> Checkpoint {
         let (places, grown, incarnations) = Default::default();
-        Checkpoint { version: VERSION, round: 0, step: 0, generation: 0, letters: 0, places, grown, incarnations }
+        Checkpoint {
+            version: VERSION,
+            round: 0,
+            step: 0,
+            generation: 0,
+            letters: 0,
+            passed_letters: 0,
+            places,
+            grown,
+            incarnations,
+        }
     }
 }
 
@@ -88,6 +102,8 @@ pub(super) struct State {
     pub(super) done: Option<Checkpoint>,
     /// The number of all dead letters so far.
     pub(super) letters: u64,
+    /// How many of them the last order of a replay has missed. Negative if their topic had more.
+    pub(super) missing_letters: i64,
     /// The records after `done` that have a dead letter. No task delivers them, or writes another one.
     pub(super) lettered: BTreeMap<String, BTreeSet<i64>>,
     /// Whether a user has reset the offsets since the last start.

@@ -165,7 +165,7 @@ impl Delivery<'_> {
         }
         *total += bytes;
         let incarnation = self.position.incarnations.get(at.topic.as_str()).copied().unwrap_or(0);
-        Ok(match decoded.and_then(|record| self.pipeline.transform(record)) {
+        Ok(match decoded.and_then(|record| self.pipeline.transform(self.io, record)) {
             Ok(Some(record)) => Fate::Pending(SinkRecord { record, at: at.clone(), offset: *offset, incarnation }),
             Ok(None) => Fate::Filtered,
             Err(fault) => Fate::Bad(fault),
@@ -228,6 +228,8 @@ impl Delivery<'_> {
         before.step = if before.round == self.state.round { before.step.wrapping_add(1) } else { 0 };
         (before.round, before.letters) = (self.state.round, self.state.letters);
         let mut after = before.clone();
+        let letters = batch.iter().filter(|Entry { item, .. }| *item.key == *REPLAY_KEY && item.original.is_some());
+        after.passed_letters = after.passed_letters.saturating_add(letters.count() as u64);
         for run in batch.chunk_by(|one, other| one.item.key == other.item.key) {
             let last =
                 run.iter().rev().find_map(|Entry { item, .. }| Some((item.offset, item.original.as_ref()?.raw.checksum())));

@@ -1,6 +1,7 @@
 //! [`Inputs`]: reads the committed records of a sink's topics.
 
 use super::checkpoint::{Checkpoint, key_of};
+use super::compaction::{Gap, Pace};
 use super::resume::{deleted, misfit};
 use crate::limits::{BATCH_BYTES_MAX, BATCH_RECORDS_MAX, SILENCE_MAX};
 use crate::options::SinkJob;
@@ -21,6 +22,8 @@ const FETCH: Options = Options { is_committed: true, wait_ms: 500, bytes: 4 << 2
 const READ_TIME: Duration = Duration::from_secs(1);
 /// A deposed leader names an old end of its partition for less than this time.
 const DEPOSITION_TIME: Duration = Duration::from_secs(15);
+/// An idle sink commits so often that it is not behind.
+const STAMP_INTERVAL_MS: u64 = 60_000;
 
 /// One offset that a sink passes.
 pub(super) struct Item {
@@ -42,6 +45,8 @@ pub(super) struct Original {
 #[derive(Default)]
 pub(super) struct Round {
     pub(super) items: Vec<Item>,
+    /// The first one of each partition.
+    pub(super) gaps: Vec<Gap>,
     bytes: usize,
 }
 
@@ -71,12 +76,12 @@ pub(super) async fn find_topics(io: &Io, job: &SinkJob, known: &Topics) -> Resul
     describe(io, names).await
 }
 
-#[derive(Default)]
 struct Partition {
     /// The end of its decided transactions.
     end: Option<i64>,
     /// [`Inputs::waited`] at its last answer.
     answered: Duration,
+    pace: Pace,
 }
 
 pub(super) struct Inputs {
@@ -89,12 +94,14 @@ pub(super) struct Inputs {
 }
 
 impl Inputs {
-    pub(super) fn new(topics: &Topics, position: &Checkpoint) -> Inputs {
+    pub(super) fn new(topics: &Topics, position: &Checkpoint, now_ms: i64) -> Inputs {
         let mut reader = Reader::new(OutOfRange::Fail);
         reader.fetch = FETCH;
         reader.topic_ids = topics.iter().map(|(name, topic)| (name.clone(), topic.id)).collect();
         reader.assign(all_of(topics).iter().filter_map(|at| Some((at.clone(), Committed::at(position.offset(at)?)))).collect());
-        let partitions = reader.positions().keys().map(|at| (at.clone(), Partition::default())).collect();
+        let pace = |at| Pace::new(&position.places[&key_of(at)], now_ms);
+        let partition = |at| Partition { end: None, answered: Duration::ZERO, pace: pace(at) };
+        let partitions = reader.positions().keys().map(|at| (at.clone(), partition(at))).collect();
         Inputs { reader, partitions, fetched: VecDeque::new(), waited: Duration::ZERO }
     }
 
@@ -102,6 +109,18 @@ impl Inputs {
     pub(super) fn lag(&self) -> Option<u64> {
         let lag = |(at, it): (_, &Partition)| Some(lag_between(self.reader.positions()[at].offset, it.end?));
         self.partitions.iter().map(lag).try_fold(0u64, |sum, lag| Some(sum.saturating_add(lag?)))
+    }
+
+    /// Copies the times of [`Pace`] to a position that has passed all rounds. That costs a commit, unless one `is_due` anyway.
+    pub(super) fn stamp(&self, position: &mut Checkpoint, is_due: bool) {
+        let times = || self.partitions.iter().map(|(at, partition)| (key_of(at), partition.pace.current_ms));
+        let is_old =
+            |(key, ms): (String, i64)| position.places[&key].current_ms.is_none_or(|old| old.abs_diff(ms) >= STAMP_INTERVAL_MS);
+        if is_due || times().any(is_old) {
+            for (key, ms) in times() {
+                position.places.entry(key).and_modify(|place| place.current_ms = Some(ms));
+            }
+        }
     }
 
     /// The cause, if a partition stands still while the others go on.
@@ -137,8 +156,10 @@ impl Inputs {
                 return explain_range(io, at, *offset).await;
             }
             let fetched = result?;
-            self.partitions
-                .insert(fetched.at.clone(), Partition { end: Some(fetched.last_stable_offset), answered: self.waited });
+            if let Some(partition) = self.partitions.get_mut(&fetched.at) {
+                (partition.end, partition.answered) = (Some(fetched.last_stable_offset), self.waited);
+                partition.pace.note_end(fetched.last_stable_offset, io.now_ms());
+            }
             self.fetched.push_back(fetched);
         }
         Ok(())
@@ -148,16 +169,28 @@ impl Inputs {
     fn unpack(&mut self, mut fetched: Fetched, round: &mut Round) -> Result<()> {
         let (at, key) = (fetched.at.clone(), Rc::from(key_of(&fetched.at)));
         let (mut next, mut covered) = (fetched.offset, fetched.offset);
+        // Each offset before this one has a record, also an aborted one, or a marker.
+        let mut whole = fetched.offset;
         while !round.is_full()
             && let Some(batch) = fetched.next_batch()?
         {
+            if batch.is_hidden && batch.header.is_transactional() && batch.header.base_offset.0 <= whole {
+                whole = whole.max(batch.header.offset_end().0);
+            }
             batch.walk(&at, self.reader.decompressed_bytes_max, &mut next, &mut |found| {
                 covered = found.offset.saturating_add(1);
+                if found.offset == whole {
+                    whole = covered;
+                }
                 round.add(&key, found.offset, Some(Original { at: at.clone(), offset: found.offset, raw: RawRecord::of(found) }))
             })?;
         }
         if next > covered {
             round.add(&key, next - 1, None);
+        }
+        if let Some(Partition { pace, .. }) = self.partitions.get_mut(&at) {
+            round.gaps.extend((whole < next).then(|| Gap { at: at.clone(), offset: whole, current_ms: pace.current_ms }));
+            pace.note_position(next);
         }
         self.reader.seek(&at, Committed::at(next));
         Ok(())

@@ -4,6 +4,7 @@
 //! The loop also notices a checkpoint that has vanished, fallen back or passed the cluster, and a topic that was created again.
 
 mod checkpoint;
+mod compaction;
 mod dead_letter;
 mod delivery;
 mod inputs;
@@ -28,6 +29,11 @@ pub trait SinkConnector {
 
     /// The most records in one write.
     fn batch_records(&self) -> usize;
+
+    /// Whether a tombstone deletes its key. The task then stops if compaction may have removed one that it has not read.
+    fn deletes_by_key(&self) -> bool {
+        false
+    }
 
     /// Whether a record replaces the earlier ones of its key. The task then stops when a topic gets more partitions.
     fn needs_fixed_partitions(&self) -> bool {

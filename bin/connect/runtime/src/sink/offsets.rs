@@ -90,6 +90,17 @@ pub(crate) async fn order_replay(io: &Io, job: &SinkJob, store: &mut OffsetStore
         Flow::More
     })
     .await?;
+    let missing = state.letters.wrapping_sub(state.position().passed_letters).wrapping_sub(count).cast_signed();
+    let expired = missing.saturating_sub(std::mem::replace(&mut state.missing_letters, missing));
     store.commit(&state.json()).await?;
+    if expired > 0 {
+        return Err(Error::Fatal(format!(
+            "topic {} has lost {expired} of the dead letters before a replay, so raise its retention; the connector now replays \
+             the other {count}; to deliver the lost records, write them again, or empty the target and run \
+             `ottla connect reset {}`",
+            letters.topic,
+            io.names().connector
+        )));
+    }
     Ok(count)
 }

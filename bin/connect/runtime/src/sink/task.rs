@@ -4,7 +4,7 @@ use super::checkpoint::{Place, REPLAY_KEY, State};
 use super::delivery::Delivery;
 use super::inputs::{Inputs, Round, find_topics};
 use super::resume::Resume;
-use super::{Keeping, dead_letter};
+use super::{Keeping, compaction, dead_letter};
 use crate::offset_store::OffsetStore;
 use crate::options::{DeadLetters, SinkJob};
 use crate::partitions::{Topics, high_watermark, scan};
@@ -22,6 +22,9 @@ pub(crate) async fn run(io: &Io, job: &SinkJob, store: &mut OffsetStore) -> Resu
     let mut sink = job.connector.open(io).await?;
     let in_target = sink.checkpoint().await?;
     let mut position = Resume { io, job, state: &state, topics }.position(in_target.as_deref(), store).await?;
+    if state.is_reset {
+        position.passed_letters = state.letters;
+    }
     if let Some(letters) = &job.dead_letters {
         let id = letters.open(io).await?;
         // After a reset, the originals of all dead letters come again.
@@ -74,10 +77,17 @@ async fn replay(delivery: &mut Delivery<'_>, letters: &DeadLetters) -> Result<()
 
 async fn follow(delivery: &mut Delivery<'_>) -> Result<()> {
     let (io, job, topics) = (delivery.io, delivery.job, delivery.topics);
-    let (mut inputs, mut refreshed) = (Inputs::new(topics, &delivery.position), io.now());
+    let (mut inputs, mut refreshed) = (Inputs::new(topics, &delivery.position, io.now_ms()), io.now());
     loop {
+        if job.connector.deletes_by_key() {
+            let is_unsettled = delivery.state.done.as_ref() != Some(&delivery.position);
+            inputs.stamp(&mut delivery.position, is_unsettled || io.is_stopping());
+        }
         io.check_stop()?;
         let round = inputs.read(io).await?;
+        if job.connector.deletes_by_key() {
+            compaction::check(delivery, &round.gaps).await?;
+        }
         let has_records = round.items.iter().any(|item| item.original.is_some());
         if round.items.is_empty() {
             delivery.settle().await?;

@@ -60,7 +60,7 @@ impl<'a> Batch<'a> {
     pub fn push(&mut self, record: Record) -> Result<()> {
         self.summary.records += 1;
         let topic = record.topic.clone();
-        match self.pipeline.transform(record) {
+        match self.pipeline.transform(self.io, record) {
             Ok(Some(record)) if self.waiting.is_empty() && self.outputs.topics.contains_key(record.topic.as_str()) => {
                 self.encode(record)?;
             }

@@ -18,7 +18,7 @@ use crate::worker::Worker;
 use gate::Gate;
 use link::Socket;
 use ottla_client::machines::Exchange;
-use ottla_client::{Client, Driver, internal, printable};
+use ottla_client::{Client, Driver, Resource, internal, printable};
 use ottla_connect_runtime::{
     Access, Error, FilePart, Host, HttpRequest, HttpResponse, Io, Level, Link, Result, Status, Tls, TopicShape, Work,
 };
@@ -87,7 +87,8 @@ impl TaskHost {
     pub fn prepare(&self) -> Result<()> {
         let (own, topic) = (&self.worker.node.own, self.worker.offsets_topic(&self.name));
         if own.topic(&topic.name)?.is_none() {
-            if self.worker.find(&self.name).is_some_and(|stored| !stored.definition.is_sink() && !stored.used.is_empty()) {
+            let has_just_worked = !self.worker.tasks.report(&self.name).status.topics.is_empty();
+            if self.worker.find(&self.name).is_some_and(|it| !it.definition.is_sink() && (it.has_worked || has_just_worked)) {
                 // A broker that is behind says the same.
                 return Err(Error::Outage(format!(
                     "topic {}, which had the connector's position, no longer exists; restore it, or write all again with \
@@ -180,6 +181,13 @@ impl Host for TaskHost {
             let topics = self.worker.node.own.topics(None)?;
             let names = topics.iter().filter(|topic| !topic.is_internal).map(|topic| topic.name.as_str());
             self.gate.readable(&Vec::from_iter(names.filter(|name| internal::topic(name).is_none())), &self.leash)
+        })
+    }
+
+    fn topic_configs<'a>(&'a self, name: &'a str) -> Work<'a, Vec<(String, String)>> {
+        Box::pin(async move {
+            let configs = self.worker.node.own.ask(|client| client.configs(&Resource::topic(name), &[]))?;
+            Ok(configs.into_iter().filter_map(|config| Some((config.name.to_string(), config.value?.to_string()))).collect())
         })
     }
 

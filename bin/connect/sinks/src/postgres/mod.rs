@@ -78,6 +78,10 @@ impl SinkConnector for PostgresConnector {
         self.0.batch_records
     }
 
+    fn deletes_by_key(&self) -> bool {
+        self.0.deletes
+    }
+
     fn needs_fixed_partitions(&self) -> bool {
         self.0.deletes || (self.0.insert_mode != InsertMode::Insert && self.0.key_mode != KeyMode::Kafka)
     }

@@ -3,7 +3,7 @@
 use super::names::TableName;
 use super::row::{Cell, Row};
 use super::{text, types};
-use ottla_connect_data::{DataError, Schema, Type};
+use ottla_connect_data::{DataError, Schema, Value};
 use ottla_connect_postgres::{Answer, Statement, quote_identifier, quote_literal};
 use std::collections::BTreeMap;
 
@@ -69,12 +69,12 @@ pub(super) fn doubtful_addition(table: &Table, row: &Row) -> Option<String> {
     ))
 }
 
-/// Debezium gives a function as the zero of its type, such as 1970, the UUID of zeros, or an empty text.
+/// Debezium gives a function as the zero of its type, such as 1970, the UUID of zeros, false, or an empty text.
 fn may_have_stand_in(schema: &Schema) -> bool {
-    let Some(default) = schema.default().filter(|_| !matches!(schema.kind(), Type::Boolean)) else { return false };
+    let Some(default) = schema.default() else { return false };
     let Ok(text) = text::of(schema, default, &types::of(schema)) else { return false };
     let is_zero = text.contains('0') && text.trim_start_matches("1970-01-01").chars().all(|it| "0 .:+-TZPYMDHS".contains(it));
-    is_zero || default.as_i64() == Some(0) || text.is_empty() || text == "{}"
+    is_zero || matches!(default, Value::Boolean(false)) || default.as_i64() == Some(0) || text.is_empty() || text == "{}"
 }
 
 fn creation(row: &Row) -> Result<String, DataError> {

@@ -54,6 +54,10 @@ impl SinkConnector for RedisConnector {
         BATCH_RECORDS
     }
 
+    fn deletes_by_key(&self) -> bool {
+        self.0.kind != Kind::Stream
+    }
+
     fn needs_fixed_partitions(&self) -> bool {
         self.0.kind != Kind::Stream
     }

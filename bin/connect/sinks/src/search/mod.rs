@@ -18,7 +18,7 @@ use action::{Action, Key, partition_name};
 use bulk::Verdict;
 use checkpoint::{Sent, Stored};
 use client::{Answer, Client, segment, stranger};
-use options::{Options, URL};
+use options::{OnNull, Options, URL};
 use ottla_connect_data::{Data, Schema, Settings, Value, json};
 use ottla_connect_runtime::{Findings, Io, Keeping, Outcome, Result, Sink, SinkConnector, SinkRecord, Swap, Work};
 use std::cell::Cell;
@@ -66,6 +66,10 @@ impl SinkConnector for SearchConnector {
 
     fn batch_records(&self) -> usize {
         self.options.batch_records
+    }
+
+    fn deletes_by_key(&self) -> bool {
+        !self.options.ignores_key.is_for_all && matches!(self.options.on_null, OnNull::Delete)
     }
 
     fn needs_fixed_partitions(&self) -> bool {

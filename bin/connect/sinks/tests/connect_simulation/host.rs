@@ -7,6 +7,7 @@ use crate::machines::Machines;
 use crate::sites::SOURCE;
 use crate::worker::{Definition, Pulse};
 use futures_util::lock::Mutex;
+use ottla_client::Resource;
 use ottla_client_core::Exchange;
 use ottla_connect_runtime::{
     Access, Error, FilePart, Host, HttpRequest, HttpResponse, Level, Link, Result, Status, TopicShape, Work,
@@ -90,6 +91,13 @@ impl Host for TaskHost {
         Box::pin(async move {
             let topics = self.cluster.client().metadata_async(None).await?.topics.into_iter();
             Ok(topics.filter(|topic| !topic.is_internal).filter_map(|topic| Some(topic.name?.to_string())).collect())
+        })
+    }
+
+    fn topic_configs<'a>(&'a self, name: &'a str) -> Work<'a, Vec<(String, String)>> {
+        Box::pin(async move {
+            let configs = self.cluster.client().configs_async(&Resource::topic(name), &[]).await?;
+            Ok(configs.into_iter().filter_map(|config| Some((config.name.to_string(), config.value?.to_string()))).collect())
         })
     }
 

@@ -148,6 +148,9 @@ impl Host for Peer {
     fn topic_names(&self) -> Work<'_, Vec<String>> {
         unreachable!("only the loop talks to brokers")
     }
+    fn topic_configs<'a>(&'a self, _: &'a str) -> Work<'a, Vec<(String, String)>> {
+        unreachable!("only the loop talks to brokers")
+    }
     fn ensure_topic<'a>(&'a self, _: &'a str, _: &'a TopicShape) -> Work<'a, ()> {
         unreachable!("only the loop talks to brokers")
     }

@@ -200,12 +200,14 @@ fn old_rows_get_no_stand_in_for_a_function() {
     for record in [
         added(Schema::new(Type::Int64).named("io.debezium.time.MicroTimestamp"), Value::Int64(0)),
         added(Schema::new(Type::String).named("io.debezium.time.ZonedTimestamp"), "1970-01-01T00:00:00.000000Z".into()),
+        added(Schema::new(Type::Boolean), Value::Boolean(false)),
         added(Schema::new(Type::String), "00000000-0000-0000-0000-000000000000".into()),
     ] {
         let records = [tombstone("t"), record];
         assert!(matches!(send(&records).0, Ok(Outcome::Refused(_))));
         assert!(matches!(send(&records[1..]).0, Err(Error::Fatal(why)) if why.contains(r#"ADD COLUMN "b""#)));
     }
+    assert!(send(&[added(Schema::new(Type::Boolean), Value::Boolean(true))]).1[0].contains("DEFAULT"));
     assert!(send(&[added(Schema::new(Type::Int32), Value::Int32(10))]).1[0].ends_with("'10'"));
 }
 

@@ -3,6 +3,7 @@
 use super::probe::{TARGET, target};
 use super::{LETTERS, SINK, Story, TOPIC, tell};
 use ottla_connect_runtime::{Access, Result};
+use serde_json::json;
 
 impl Story {
     async fn replay(&mut self) -> Result<u64> {
@@ -68,13 +69,35 @@ fn a_restored_topic_of_dead_letters_repeats_no_replay() {
 }
 
 #[test]
-fn dead_letters_that_have_expired_get_a_warning() {
+fn dead_letters_that_have_expired_fail_the_next_replay() {
     tell(&[SINK, LETTERS], async |story| {
         story.produce("a!").await;
         story.start().await;
+        story.produce("b!").await;
         story.cluster.client().delete_records_async("letters", 0, 2).await.unwrap();
-        assert_eq!(story.replay().await, Ok(0));
+        TARGET.with_borrow_mut(|target| target.mended.push("b!"));
+        assert!(story.replay().await.unwrap_err().to_string().contains("has lost 1 of the dead letters"));
         story.assert_warns("that no replay has had");
+        assert_eq!(target(), "b!");
+        // Replayed letters and those of other connectors may expire.
+        story.produce_to("letters", 0, "of other connectors").await;
+        story.cluster.client().delete_records_async("letters", 0, 7).await.unwrap();
+        assert_eq!(story.replay().await, Ok(0));
+    });
+}
+
+#[test]
+fn an_update_of_an_outbox_is_counted_and_gets_a_warning() {
+    let router = "transforms=out transforms.out.type=io.debezium.transforms.outbox.EventRouter";
+    tell(&[SINK, router, "value.converter=JsonConverter"], async |story| {
+        let fields = json!([{"field": "op", "type": "string"}, {"field": "after", "type": "struct", "fields": []}]);
+        let schema = json!({"type": "struct", "name": "outbox.Envelope", "fields": fields});
+        story.start().await;
+        for (op, filtered, warnings) in [("d", 1, 0), ("u", 2, 1), ("u", 3, 1)] {
+            story.produce(&json!({"schema": schema, "payload": {"op": op, "after": {}}}).to_string()).await;
+            assert_eq!((story.status().counters.filtered, story.status().warnings.len()), (filtered, warnings));
+        }
+        story.assert_warns("a row of the outbox lines was updated");
     });
 }
 

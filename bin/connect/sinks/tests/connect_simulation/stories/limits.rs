@@ -49,7 +49,10 @@ fn a_connector_with_too_many_topics_or_partitions_fails() {
     tell(&[SINK], async |story| {
         let places =
             Json::from_iter((0..limits::PARTITIONS_MAX).map(|it| (format!("old:{it}"), json!({"topic_id": "", "offset": 0}))));
-        let checkpoint = json!({"version": 1, "round": 0, "step": 1, "generation": 0, "letters": 0, "grown": [], "incarnations": {}, "places": places});
+        let checkpoint = json!({
+            "version": 1, "round": 0, "step": 1, "generation": 0, "letters": 0, "passed_letters": 0,
+            "grown": [], "incarnations": {}, "places": places
+        });
         TARGET.with_borrow_mut(|target| target.checkpoint = Some(checkpoint.to_string()));
         story.produce("a").await;
         story.start().await;

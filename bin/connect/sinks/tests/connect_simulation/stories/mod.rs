@@ -1,14 +1,17 @@
 //! Single situations of one connector.
 
 mod bad_records;
+mod compaction;
 mod files;
 mod limits;
 mod positions;
 mod probe;
 mod registry;
+mod relapse;
 mod settings;
 
 pub use probe::PROBE;
+pub use relapse::RELAPSE;
 
 use crate::agenda::SECOND;
 use crate::cluster::Cluster;

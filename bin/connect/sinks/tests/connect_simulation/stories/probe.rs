@@ -49,6 +49,10 @@ impl SinkConnector for Probe {
         4
     }
 
+    fn deletes_by_key(&self) -> bool {
+        self.has_versions
+    }
+
     fn needs_fixed_partitions(&self) -> bool {
         self.has_versions
     }
