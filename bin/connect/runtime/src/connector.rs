@@ -151,9 +151,10 @@ impl Connector {
     /// It fences other tasks only at its start. After an outage, it ends with `Error::Fenced` if another one has started since.
     pub async fn run(&self, io: &Io) -> Error {
         let (mut store, mut pauses) = (self.store(io), outage::Pauses::default());
+        let mut lasted = std::time::Duration::ZERO;
         loop {
             let attempt = match &self.0 {
-                Job::Source(job) => source::task::run(io, job, &mut store).await,
+                Job::Source(job) => source::task::run(io, job, &mut store, &mut lasted).await,
                 Job::Sink(job) => sink::task::run(io, job, &mut store).await,
             };
             io.status(|status| (status.is_open, status.is_replaying, status.activity) = (false, false, None));

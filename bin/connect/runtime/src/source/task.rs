@@ -18,9 +18,15 @@ const SMALL_BATCH_RECORDS: usize = BATCH_RECORDS_MAX / 20;
 const REFRESH_INTERVAL: Duration = Duration::from_secs(5);
 /// A source without records counts as healthy when it has been open for this time.
 const PROBATION: Duration = Duration::from_secs(2);
+/// An error after a longer time is a new one.
+const RELAPSE_TIME: Duration = Duration::from_secs(15 * 60);
 
 /// One attempt. It ends only with an error.
-pub(crate) async fn run(io: &Io, job: &SourceJob, store: &mut OffsetStore) -> Result<()> {
+///
+/// `lasted` is how long a retry without records was open. The next one must outlast it, or a late error would look new each time.
+pub(crate) async fn run(io: &Io, job: &SourceJob, store: &mut OffsetStore, lasted: &mut Duration) -> Result<()> {
+    let (probation, mut is_retry) = (PROBATION + std::mem::take(lasted) * 5 / 4, false);
+    io.status(|status| is_retry = status.outage.is_some());
     let State { position: stored, topic_ids } = State::read(store.take_over().await?)?;
     let mut committed = stored.clone().unwrap_or_default();
     let mut source = job.connector.open(io, stored).await?;
@@ -47,7 +53,10 @@ pub(crate) async fn run(io: &Io, job: &SourceJob, store: &mut OffsetStore) -> Re
             count(io, &summary);
         }
         source.confirm().await?;
-        if summary.records > 0 || io.now() >= opened + PROBATION {
+        let age = io.now().saturating_sub(opened);
+        is_retry &= summary.records == 0 && age < RELAPSE_TIME;
+        *lasted = if is_retry { age } else { Duration::ZERO };
+        if summary.records > 0 || age >= probation {
             outage::end(io);
         }
         if !is_full && summary.records < SMALL_BATCH_RECORDS {

@@ -15,8 +15,16 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-const CLASSES: &[Class] =
-    &[ottla_connect_postgres::POSTGRES_SOURCE, POSTGRES, REDIS, SEARCH, FILE_SOURCE, FILE_SINK, crate::stories::PROBE];
+const CLASSES: &[Class] = &[
+    ottla_connect_postgres::POSTGRES_SOURCE,
+    POSTGRES,
+    REDIS,
+    SEARCH,
+    FILE_SOURCE,
+    FILE_SINK,
+    crate::stories::PROBE,
+    crate::stories::RELAPSE,
+];
 
 /// A connector as a user has created it.
 #[derive(Clone)]
