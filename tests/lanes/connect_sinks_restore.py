@@ -1,4 +1,5 @@
 """The cases of `connect_sinks.py` in which the cluster is lost, and comes back from `ottla backup`."""
+import base64
 import json
 import shutil
 from pathlib import Path
@@ -60,15 +61,25 @@ class Pipelines:
     def back_up(self):
         ottla(self.site.cluster, "backup", "create", "--to", str(self.place))
 
-    def restore(self):
+    def restore(self, only_files_ran=False):
+        """The new cluster has another id, so it holds the connectors that ran at the backup. Resumes those."""
+        running = [f"{self.name}-in", f"{self.name}-out"]
+        if not only_files_ran:
+            running += [self.name, *(sink.name for sink in self.keyed + self.logs)]
         broker, = self.site.cluster.brokers
         self.site.worker.kill()
         broker.kill()
         shutil.rmtree(broker.data)
+        broker.set("cluster.id=" + base64.urlsafe_b64encode(self.name.ljust(16).encode()).decode().rstrip("="))
         broker.start()
         broker.wait_ready()
         ottla(self.site.cluster, "backup", "restore", "--from", str(self.place))
         self.site.worker.start()
+        for name in running:
+            expect_words(self.site.worker.wait_state(name, "PAUSED")["activity"], ["another cluster"])
+        wait_equal(lambda: self.site.database.sql(f"SELECT active FROM pg_replication_slots WHERE slot_name = '{self.name}'"), "f")
+        for name in running:
+            self.site.worker.ask("PUT", f"/connectors/{name}/resume")
 
 
 def all_connectors_go_on_exactly_after_a_restore(site):
@@ -94,7 +105,7 @@ def sinks_that_went_on_after_the_backup_repeat_nothing_after_a_restore(site):
     pipelines.back_up()
     pipelines.order_sinks("resume")
     pipelines.wait_complete()
-    pipelines.restore()
+    pipelines.restore(only_files_ran=True)
     pipelines.write()
     site.connect("resume", "behind")
     pipelines.order_sinks("resume")

@@ -84,4 +84,9 @@ def logins(case: Case) -> None:
             contains(case.refusal(settings), "certificate")
 
 
-CHECKS = [grants, unfit_tables, unfit_server, logins]
+def stored_password(case: Case) -> None:
+    case.sql(TABLE)
+    contains(case.worker.ask("PUT", f"{case.path}/config", case.settings())["warnings"], "database.password", "${env:NAME}")
+
+
+CHECKS = [stored_password, grants, unfit_tables, unfit_server, logins]

@@ -1,7 +1,8 @@
 //! A standby, a restore, and the stored form of the command topic.
 
 use super::{COMMAND_TOPIC, FEW_PARTITIONS, Worker, broker, eventually, refused, sink, source, start, with, words};
-use crate::broker::Broker;
+use crate::broker::{Broker, Process};
+use ottla_connect_server::limits::WORKER_NAMES_MAX;
 use rustix::process::Signal;
 use serde_json::json;
 
@@ -43,7 +44,7 @@ fn each_line_arrives_once_although_the_active_worker_freezes_and_dies() {
 }
 
 #[test]
-fn connectors_go_on_after_a_restore() {
+fn connectors_are_held_after_a_restore_or_an_adoption_and_then_go_on() {
     let (old, mut first) = start("connect-backup", &[]);
     old.print(&words("topic create lines --partitions 1"));
     first.append("in", "1\n2\n");
@@ -55,9 +56,60 @@ fn connectors_go_on_after_a_restore() {
     old.print(&["backup", "create", "--to", &place]);
     new.print(&["backup", "restore", "--from", &place]);
     std::fs::rename(&first.files, new.folder.join("files")).expect("one volume");
-    let second = Worker::start(&new, &[]);
+    let mut second = Worker::start(&new, &[]);
     second.append("in", "3\n");
+    release(&second, "1\n2\n");
     second.await_file("out", "1\n2\n3\n");
+    second.stop();
+    second = Worker::start(&new, &[]);
+    second.api.await_task("in", "connected", "true");
+    second.stop();
+
+    let last = broker("connect-adopted");
+    let _following = Process::start(last.command(&["adopt", "--from", &new.address]).stderr(std::process::Stdio::null()));
+    eventually(true, || last.tool(&words("adopt finish --quiet-ms 0 --ignore-active-groups")).status.success());
+    std::fs::rename(&second.files, last.folder.join("files")).expect("one volume");
+    let third = Worker::start(&last, &[]);
+    third.append("in", "4\n");
+    release(&third, "1\n2\n3\n");
+    third.await_file("out", "1\n2\n3\n4\n");
+}
+
+fn release(worker: &Worker, written: &str) {
+    for name in ["out", "in"] {
+        worker.api.await_task(name, "activity", "another cluster");
+        assert_eq!((worker.api.task(name)["state"].take(), worker.read("out")), (json!("PAUSED"), written.to_owned()));
+        assert_eq!(worker.api.ask("PUT", &format!("{name}/resume")).status, 202);
+    }
+}
+
+#[test]
+fn a_source_misses_its_position_also_after_a_reset_of_its_topics() {
+    let (broker, worker) = start("connect-forgotten", &[]);
+    worker.append("in", "1\n");
+    worker.api.create("a.b", &source("in", "lines"));
+    expect_lines(&broker, "1\n");
+    assert_eq!(["a.b/stop", "a.b/topics/reset"].map(|path| worker.api.ask("PUT", path).status), [204, 202]);
+    broker.print(&words("topic delete _ottla-connect-connect-cluster-connector-a-b-7cf147169b83fcdd3080 --force"));
+    worker.api.ask("PUT", "a.b/resume");
+    worker.api.await_task("a.b", "problem", "no longer exists");
+}
+
+#[test]
+fn deleted_names_have_a_limit() {
+    let broker = broker("connect-names");
+    let entries = (0..WORKER_NAMES_MAX).map(|number| format!("n{number}")).flat_map(|name| {
+        let definition = json!({ "name": name, "config": {}, "reads": [], "writes": [] });
+        [json!({ "connector": { "state": "STOPPED", "definition": definition } }), json!({ "deleted": { "name": name } })]
+    });
+    broker.print(&["topic", "create", COMMAND_TOPIC, "--partitions", "1"]);
+    let lines = String::from_iter(entries.map(|entry| format!("ottla-connect/1|{entry}\n")));
+    broker.feed(&["produce", COMMAND_TOPIC, "--key-separator", "|"], &lines);
+    let worker = Worker::start(&broker, &[]);
+    worker.append("in", "");
+    eventually("active", || worker.api.role());
+    refused(&worker.api.put("new", &source("in", "lines")), 400, "those of a deleted connector");
+    worker.api.create("n7", &source("in", "lines"));
 }
 
 /// All later builds must read these records, and find the same topic of offsets.

@@ -4,6 +4,8 @@ use std::time::Duration;
 
 /// Connectors of one group of workers.
 pub const WORKER_CONNECTORS_MAX: usize = 100;
+/// Names that the connectors of one group have ever had, and as many files. The worker remembers whose they are.
+pub const WORKER_NAMES_MAX: usize = 10_000;
 /// Bytes of a connector's name.
 pub const WORKER_NAME_BYTES_MAX: usize = 200;
 /// Settings of one connector.

@@ -4,10 +4,10 @@
 //!
 //! ```text
 //! {"takeover":  {"term": RANDOM, "url": URL}}
-//! {"connector": {"state": STATE, "definition": {"name": NAME, "config": {SETTING: TEXT | {"base64": SECRET}},
+//! {"connector": {"state": STATE, "cluster": ID, "definition": {"name": NAME, "config": {SETTING: TEXT | {"base64": SECRET}},
 //!                "author": USER | null, "basis": as for SQL | null, "reads": [TOPIC], "writes": [TOPIC],
 //!                "file": PATH | null}}}
-//! {"state":     {"name": NAME, "state": "RUNNING" | "PAUSED" | "STOPPED"}}
+//! {"state":     {"name": NAME, "state": "RUNNING" | "PAUSED" | "STOPPED", "cluster": ID}}
 //! {"used":      {"name": NAME, "topics": [TOPIC]}}
 //! {"unused":    {"name": NAME}}
 //! {"deleted":   {"name": NAME}}
@@ -39,10 +39,12 @@ pub enum Entry {
     Connector {
         state: Target,
         definition: Definition,
+        cluster: Option<String>,
     },
     State {
         name: String,
         state: Target,
+        cluster: Option<String>,
     },
     /// The connector has used these topics, too.
     Used {
@@ -89,10 +91,16 @@ pub struct Stored {
     pub definition: Arc<Definition>,
     pub target: Target,
     pub used: Arc<BTreeSet<String>>,
+    /// Whether it has ever used a topic, and so has a position.
+    pub has_worked: bool,
+    /// It comes from another cluster, whose workers may still use its database, and nobody has resumed it here.
+    pub is_held: bool,
 }
 
 #[derive(Clone, Default)]
 pub struct Metastore {
+    /// The id of the worker's cluster.
+    cluster: Option<String>,
     offset_end: i64,
     term: String,
     active: Option<Endpoint>,
@@ -101,6 +109,20 @@ pub struct Metastore {
     pub deleted: BTreeMap<String, Stored>,
     /// The author of the last connector of each file. A file outlives its connectors, too.
     pub file_authors: BTreeMap<String, Option<String>>,
+}
+
+impl Metastore {
+    pub fn of_cluster(cluster: Option<String>) -> Metastore {
+        Metastore { cluster, ..Metastore::default() }
+    }
+
+    /// An order to run counts only in the cluster in which it was given.
+    fn set_target(&mut self, name: &str, target: Target, cluster: Option<&String>) {
+        let Some(stored) = self.connectors.get_mut(name) else { return };
+        let is_foreign = cluster.is_some() && cluster != self.cluster.as_ref();
+        stored.is_held = is_foreign || (stored.is_held && target != Target::Running);
+        stored.target = if is_foreign && target == Target::Running { Target::Paused } else { target };
+    }
 }
 
 impl Definition {
@@ -125,15 +147,21 @@ impl commands::Metastore for Metastore {
     fn apply(&mut self, offset: i64, entry: Entry) -> Result<(), String> {
         match entry {
             Entry::Takeover { term, url } => (self.term, self.active) = (term, Endpoint::parse(&url).ok()),
-            Entry::Connector { state, definition } => {
+            Entry::Connector { state, definition, cluster } => {
                 self.deleted.remove(&definition.name);
                 self.file_authors.extend(definition.file.clone().map(|file| (file, definition.author.clone())));
-                let used = self.connectors.remove(&definition.name).map(|old| old.used).unwrap_or_default();
-                self.connectors.insert(definition.name.clone(), Stored { definition: Arc::new(definition), target: state, used });
+                let (name, definition) = (definition.name.clone(), Arc::new(definition));
+                let old = self.connectors.remove(&name).map(|old| (old.used, old.has_worked, old.is_held));
+                let (used, has_worked, is_held) = old.unwrap_or_default();
+                self.connectors.insert(name.clone(), Stored { definition, target: state, used, has_worked, is_held });
+                self.set_target(&name, state, cluster.as_ref());
             }
-            Entry::State { name, state } => _ = self.connectors.entry(name).and_modify(|stored| stored.target = state),
+            Entry::State { name, state, cluster } => self.set_target(&name, state, cluster.as_ref()),
             Entry::Used { name, topics } => {
-                self.connectors.entry(name).and_modify(|stored| Arc::make_mut(&mut stored.used).extend(topics));
+                if let Some(stored) = self.connectors.get_mut(&name) {
+                    Arc::make_mut(&mut stored.used).extend(topics);
+                    stored.has_worked = true;
+                }
             }
             Entry::Unused { name } => _ = self.connectors.entry(name).and_modify(|stored| stored.used = Arc::default()),
             Entry::Deleted { name } => {

@@ -79,6 +79,12 @@ impl Report {
         } else if let Some((cause, since_ms)) = worker.claim(&stored.definition).and_then(|claim| worker.rights.pause(&claim)) {
             (report.status.outage, report.is_denied) = (Some(Outage { cause, since_ms }), true);
         }
+        if stored.is_held {
+            report.status.activity = Some(format!(
+                "is held, because it comes from another cluster; when it no longer runs there, run `ottla connect resume {}`",
+                stored.definition.name
+            ));
+        }
         report.is_denied &= report.status.outage.is_some();
         report
     }
@@ -121,7 +127,7 @@ impl Task {
             self.run();
         }
         let mut pause = RESTART_PAUSE;
-        while !self.stop.wait(pause) {
+        while !self.stored.is_held && !self.stop.wait(pause) {
             self.measure();
             pause = MEASURE_EVERY;
         }

@@ -2,9 +2,11 @@
 
 use crate::access::operations;
 use crate::host::{TaskHost, at_once, define_topic, operation_of, refuse_internal};
+use crate::limits::WORKER_JOB_MAX;
 use crate::loaded::{CLASS, Loaded, class_of};
 use crate::metastore::Definition;
 use crate::ownership;
+use crate::secrets::is_hidden;
 use crate::worker::Worker;
 use ottla_client::protocol::ErrorCode;
 use ottla_connect_data::{Config, Problem, Report, Settings};
@@ -16,20 +18,28 @@ use ottla_service::error::{Code, Error};
 use ottla_service::topics;
 use ottla_service::user::User;
 use std::sync::Arc;
+use std::time::Instant;
+
+const STORED_SECRET: &str = "Each user who may read the workers' command topic can read this value, also with an ACL on all topics. \
+    To keep it out, use a placeholder such as ${env:NAME} or ${file:PATH:KEY}.";
 
 pub struct Validation {
     pub definition: Definition,
     pub report: Report,
     /// Whether the problem is a missing ACL.
     is_denied: bool,
+    deadline: Instant,
 }
 
 impl Validation {
-    /// Fails only if the brokers don't answer.
+    /// Fails only if the brokers don't answer in time.
     pub fn run(worker: &Arc<Worker>, user: &User, name: &str, config: Config) -> Result<Validation, Error> {
         let loaded = Loaded::new(&worker.settings, &config);
         let definition = Definition { name: name.to_owned(), config, author: user.name.clone(), ..Definition::default() };
-        let mut validation = Validation { definition, report: loaded.report.clone(), is_denied: false };
+        let mut validation =
+            Validation { definition, report: loaded.report.clone(), is_denied: false, deadline: Instant::now() + WORKER_JOB_MAX };
+        let secrets = validation.definition.config.iter().filter(|(name, value)| is_hidden(name, value));
+        validation.report.warnings.extend(secrets.map(|(name, _)| Problem::new(name, STORED_SECRET)));
         match loaded.connector.as_ref().map(|connector| validation.check(worker, user, connector, &loaded)) {
             Some(Err(Error { code: code @ (Code::TopicDenied | Code::Refused), message })) => {
                 validation.is_denied = code == Code::TopicDenied;
@@ -57,6 +67,8 @@ impl Validation {
     }
 
     fn check(&mut self, worker: &Arc<Worker>, user: &User, connector: &Connector, loaded: &Loaded) -> Result<(), Error> {
+        // Its time runs from here, so the brokers and the database share one deadline.
+        let host = TaskHost::for_request(worker, &Definition { author: None, ..self.definition.clone() }, loaded);
         self.definition.file = ownership::file_of(worker, &self.definition.config);
         if let Some(problem) = conflict(worker, user, &self.definition)? {
             self.report.problems.push(problem);
@@ -64,12 +76,15 @@ impl Validation {
         }
         // A user without the rights must not make the worker connect anywhere, as far as the settings tell the topics.
         self.add_topics(worker, user, connector.rights(&Findings::default()))?;
-        let without_author = Definition { author: None, ..self.definition.clone() };
-        let findings = at_once(connector.check(&TaskHost::for_request(worker, &without_author, loaded).into_io()));
+        let findings = at_once(connector.check(&host.into_io()));
         let rights = connector.rights(&findings);
         self.report.problems.extend(findings.problems);
         self.report.warnings.extend(findings.warnings);
+        if Instant::now() >= self.deadline && !self.report.problems.is_empty() {
+            return Ok(());
+        }
         self.add_topics(worker, user, rights)?;
+        self.check_time()?;
         let offsets = worker.offsets_topic(&self.definition.name);
         if worker.node.own.topic(&offsets.name).map_err(of_worker)?.is_none() {
             topics::check(&worker.node.own, offsets).map_err(of_worker)?;
@@ -81,10 +96,19 @@ impl Validation {
         if self.definition.is_sink() && !had_group { check_group(worker, user, name) } else { Ok(()) }
     }
 
+    fn check_time(&self) -> Result<(), Error> {
+        if Instant::now() < self.deadline {
+            return Ok(());
+        }
+        Err(Code::Unavailable
+            .error(format!("The validation took more than {WORKER_JOB_MAX:?}. Try again, or choose fewer topics.")))
+    }
+
     fn add_topics(&mut self, worker: &Worker, user: &User, rights: Vec<(String, Access)>) -> Result<(), Error> {
         for (topic, access) in rights {
             let known = if access == Access::Read { &mut self.definition.reads } else { &mut self.definition.writes };
             if known.insert(topic.clone()) {
+                self.check_time()?;
                 check_topic(worker, user, &topic, operation_of(access))?;
             }
         }

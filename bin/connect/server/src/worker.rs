@@ -53,6 +53,10 @@ impl Worker {
         }
     }
 
+    pub fn cluster_id(&self) -> String {
+        self.node.view().cluster_id
+    }
+
     pub fn find(&self, name: &str) -> Option<Stored> {
         self.node.metastore().connectors.get(name).cloned()
     }
@@ -91,8 +95,9 @@ impl Follower for Worker {
         &self.node
     }
 
-    fn empty_metastore(&self, _: &str) -> Arc<Metastore> {
-        Arc::default()
+    fn empty_metastore(&self, topic_id: &str) -> Arc<Metastore> {
+        // Without a topic, the caller holds the lock of the view.
+        Arc::new(Metastore::of_cluster((!topic_id.is_empty()).then(|| self.cluster_id())))
     }
 
     fn reconcile(self: &Arc<Self>, metastore: &Metastore, writer: Option<&Arc<CommandWriter>>) {

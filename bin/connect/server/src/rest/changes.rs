@@ -2,9 +2,9 @@
 
 use super::{Call, Reply, body, empty, views};
 use crate::access::Access;
-use crate::limits::WORKER_CONNECTORS_MAX;
+use crate::limits::{WORKER_CONNECTORS_MAX, WORKER_NAMES_MAX};
 use crate::loaded::{CLASS, class_of};
-use crate::metastore::{Definition, Entry, Stored, Target};
+use crate::metastore::{Definition, Entry, Metastore, Stored, Target};
 use crate::secrets;
 use crate::task::Report;
 use crate::validation::{Validation, conflict};
@@ -117,10 +117,24 @@ fn store(call: &Call, definition: Definition, old: Option<&Stored>, state: Targe
             format!("These workers have {WORKER_CONNECTORS_MAX} connectors. Delete one, or start workers with another group.id.");
         return Err(Code::BadRequest.error(full));
     }
+    check_names(&call.worker.node.metastore(), &definition)?;
     if let Some(problem) = conflict(&call.worker, &call.user, &definition)? {
         return Err(Code::BadRequest.error(problem));
     }
-    call.worker.node.commit(&writer, &Entry::Connector { state, definition }).map(drop)
+    call.worker.node.commit(&writer, &Entry::Connector { state, definition, cluster: Some(call.worker.cluster_id()) }).map(drop)
+}
+
+/// To forget an old name or file would give its data to the next user, so a new one is refused.
+fn check_names(metastore: &Metastore, Definition { name, file, .. }: &Definition) -> Result<(), Error> {
+    let Metastore { connectors, deleted, file_authors, .. } = metastore;
+    let names = connectors.len() + deleted.len() + usize::from(!connectors.contains_key(name) && !deleted.contains_key(name));
+    let files = file_authors.len() + usize::from(file.as_ref().is_some_and(|file| !file_authors.contains_key(file)));
+    if names.max(files) <= WORKER_NAMES_MAX {
+        return Ok(());
+    }
+    Err(Code::BadRequest.error(format!(
+        "These workers remember {WORKER_NAMES_MAX} names or files. Use those of a deleted connector, or workers with another group.id."
+    )))
 }
 
 /// Chooses how the worker will check the author's rights. Returns a warning.
@@ -152,7 +166,9 @@ pub fn delete(call: &Call) -> Reply {
 pub fn set_target(call: &Call, state: Target) -> Reply {
     let change = call.change()?;
     if change.stored.target != state {
-        call.worker.node.commit(&change.writer, &Entry::State { name: call.name.clone(), state })?;
+        call.worker
+            .node
+            .commit(&change.writer, &Entry::State { name: call.name.clone(), state, cluster: Some(call.worker.cluster_id()) })?;
         call.log(&call.name, &format!("the connector is {state:?}").to_lowercase());
     }
     call.worker.tasks.settle(&call.name, state)?;
@@ -174,6 +190,9 @@ pub fn restart(call: &Call) -> Reply {
 
 pub fn reset_topics(call: &Call) -> Reply {
     let (change, _adding) = (call.change()?, lock(&call.worker.adding));
+    if !change.stored.has_worked && !call.worker.tasks.used_topics(&change.stored).is_empty() {
+        call.worker.node.commit(&change.writer, &Entry::Used { name: call.name.clone(), topics: [].into() })?;
+    }
     call.worker.tasks.slot(&call.name).into_iter().for_each(|slot| lock(&slot.report).status.topics.clear());
     call.worker.node.commit(&change.writer, &Entry::Unused { name: call.name.clone() })?;
     empty(StatusCode::ACCEPTED)
