@@ -94,6 +94,22 @@ class Case:
         self.resume()
         return str(answer)
 
+    def accept_gap(self) -> None:
+        self.stop()
+        offset = {"partition": {"server": self.name}, "offset": {"lsn": self.offset()["lsn"]}}
+        self.worker.ask("PATCH", f"{self.path}/offsets", {"offsets": [offset]})
+        self.resume()
+        self.catch_up()
+
+    def expect_lasting_warning(self, text: str) -> None:
+        self.wait_status("warnings", text)
+        self.catch_up()
+        self.worker.stop()
+        self.worker.start()
+        self.wait_status("warnings", text)
+        self.accept_gap()
+        expect(text not in str(self.task()), "the warning has outlasted its acceptance")
+
     def refusal(self, more: Settings = None) -> str:
         """The error for these settings, which must leave nothing behind."""
         everything = f"TABLE pg_publication; TABLE pg_publication_rel; SELECT slot_name FROM pg_replication_slots WHERE database = '{self.name}'"

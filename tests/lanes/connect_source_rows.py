@@ -191,6 +191,32 @@ def partitions(case: Case) -> None:
     case.expect_changes("r1", "t2")
 
 
+def partition_gaps(case: Case) -> None:
+    """Routine goes on. Rows that come or go without an event stop the connector."""
+    case.run("""CREATE TABLE t (id int PRIMARY KEY) PARTITION BY LIST (id); CREATE TABLE p1 PARTITION OF t FOR VALUES IN (1);
+        INSERT INTO t VALUES (1)""", {"publish.via.partition.root": "true"})
+    case.stop()
+    case.run("""CREATE TABLE p2 PARTITION OF t FOR VALUES IN (2); INSERT INTO t VALUES (2); CREATE TABLE p3 (LIKE t);
+        ALTER TABLE t ATTACH PARTITION p3 FOR VALUES IN (3); CREATE TABLE p4 (LIKE t); INSERT INTO p4 VALUES (4)""",
+             {"publish.via.partition.root": "true"})
+    expect("other partitions" not in str(case.task()), "a warning of new partitions")
+    case.sql("VACUUM FULL p1")
+    case.expect_lasting_warning("public.t has other partitions")
+    for statement, cause in [("ALTER TABLE t ATTACH PARTITION p4 FOR VALUES IN (4)", "p4 was attached"),
+                             ("ALTER TABLE t DETACH PARTITION p2", "p2 was detached"), ("TRUNCATE p1", "p1 was truncated")]:
+        case.sql(statement)
+        case.expect_gap(cause)
+        case.accept_gap()
+    case.expect_changes("r1 c2")
+
+
+def unlogged_spell(case: Case) -> None:
+    """Afterwards, the catalog looks as after VACUUM FULL."""
+    case.run(TABLE, {"publication.autocreate.mode": "all_tables"})
+    case.sql("BEGIN; ALTER TABLE t SET UNLOGGED; INSERT INTO t VALUES (1); ALTER TABLE t SET LOGGED; COMMIT")
+    case.expect_lasting_warning("unlogged for a time")
+
+
 def partition_identity(case: Case) -> None:
     """Partitions don't inherit `FULL`, so their deletes lack a key that is not the primary one."""
     settings = {"publish.via.partition.root": "true", "message.key.columns": "public.t:n"}
@@ -201,7 +227,7 @@ def partition_identity(case: Case) -> None:
     case.sql("DELETE FROM t")
     same([event["key"] for event in case.events(3)], [{"n": 5}] * 3)
     case.sql("CREATE TABLE two PARTITION OF t FOR VALUES IN (2)")
-    case.wait_status("warnings", "public.t has other partitions")
+    case.catch_up()
     case.sql("INSERT INTO t VALUES (2, 6); DELETE FROM t")
     case.wait_status("trace", "each of its partitions")
     case.stop()
@@ -215,8 +241,11 @@ def stale_targets(case: Case) -> None:
     case.run(TABLE + "CREATE TABLE t2 (LIKE t INCLUDING ALL)", {"table.include.list": "public.t"})
     case.start({"snapshot.mode": "no_data"})
     case.wait_status("warnings", "public.t2 is read without a copy", "snapshot.mode=initial")
-    case.sql("ALTER TABLE t DROP CONSTRAINT t_pkey, ADD PRIMARY KEY (n); INSERT INTO t VALUES (1, 1)")
-    case.wait_status("warnings", "The key of public.t has other columns")
+    case.sql("BEGIN; INSERT INTO t VALUES (2, 2); ALTER TABLE t DROP CONSTRAINT t_pkey, ADD PRIMARY KEY (n);"
+             "INSERT INTO t VALUES (1, 1); COMMIT")
+    case.expect_gap("the key of public.t has other columns")
+    case.accept_gap()
+    same([event["key"] for event in case.events(2)], [{"id": 2}, {"n": 1}])
     case.start()
     case.reset()
     case.wait_status("warnings", "replaces the unread changes")
@@ -239,4 +268,4 @@ def filters(case: Case) -> None:
 
 CHECKS = [large_values, newer_catalog, changed_key, partitioner, odd_values, bad_value, copy_resumes, copy_without_key, odd_keys,
           open_writer, rewritten_table, added_tables, silent_alter, renamed_table, replaced_table, partitions, partition_identity,
-          stale_targets, filters]
+          partition_gaps, unlogged_spell, stale_targets, filters]

@@ -144,6 +144,38 @@ def disk_put_back(case: Case) -> None:
         case.expect_gap("is not what the connector has read")
 
 
+def disk_from_before_the_copy(case: Case) -> None:
+    """No change is streamed. Until the slot on the disk has passed the copy, a crash would look the same."""
+    with case.own_server() as server:
+        case.sql(TABLE + f"CREATE PUBLICATION {case.name} FOR TABLE t; SELECT pg_create_logical_replication_slot('{case.name}', 'pgoutput')")
+        server.stop()
+        shutil.copytree(server.data, server.folder / "old")
+        server.start()
+
+        def put_back() -> None:
+            end = case.sql("SELECT pg_current_wal_lsn()")
+            server.stop()
+            shutil.rmtree(server.data)
+            shutil.copytree(server.folder / "old", server.data)
+            server.start()
+            wait_for("a longer log", lambda: case.sql(
+                f"SELECT pg_logical_emit_message(true, 'lane', repeat('x', 1000000)) > '{end}'::pg_lsn + 500000") == "t")
+            case.resume()
+
+        case.sql("INSERT INTO t SELECT generate_series(1, 3000)")
+        case.start(SLOWLY)
+        case.wait_status("activity", "copies the table")
+        case.stop()
+        put_back()
+        case.expect_lasting_warning("If it got an older disk")
+        case.reset()
+        case.catch_up()
+        wait_for("the slot on the disk", lambda: case.sql("CHECKPOINT") or case.offset()["disk"]["settled"] != "0/0")
+        case.stop()
+        put_back()
+        case.expect_gap("a disk from before the copy")
+
+
 def another_server(case: Case) -> None:
     case.run(TABLE)
     with case.own_server():
@@ -224,4 +256,4 @@ def takeover(case: Case) -> None:
 
 
 CHECKS = [shared_lsns, slot_falls_back, slot_dropped, slot_lost, gap_accepted, failover_with_loss, failover_slot, disk_put_back,
-          another_server, retained_log, younger_publication, publication_changed, unseen_commit, takeover]
+          disk_from_before_the_copy, another_server, retained_log, younger_publication, publication_changed, unseen_commit, takeover]

@@ -5,7 +5,8 @@ use super::rust_text::{has_word, without_tests};
 use super::{Findings, Tree};
 
 /// The files with limits.
-const FILES: [&str; 7] = [
+const FILES: [&str; 8] = [
+    "bin/connect/postgres/src/limits.rs",
     "bin/connect/runtime/src/limits.rs",
     "core/base/src/limits.rs",
     "net/src/limits.rs",
@@ -16,7 +17,11 @@ const FILES: [&str; 7] = [
 ];
 
 /// Limits without a test, each with the reason.
-pub const UNNAMED: &[(&str, &str)] = &[];
+pub const UNNAMED: &[(&str, &str)] = &[
+    ("STREAM_PATIENCE", "another value for the wait that the test of ANSWER_PATIENCE ends"),
+    ("COPY_PATIENCE", "the same"),
+    ("RELATIONS_MAX", "it needs 100,000 tables, and ends the stream as each later copy does"),
+];
 
 /// Finds limits that no test names, and exceptions in `unnamed` that are no longer needed.
 #[must_use]

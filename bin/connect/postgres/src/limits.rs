@@ -10,6 +10,8 @@ pub const LOGIN_MESSAGE_BYTES_MAX: usize = 64 << 10;
 pub const ANSWER_BYTES_MAX: usize = 64 << 20;
 /// Tables of one source. Its position lists them.
 pub const TABLES_MAX: usize = 2_000;
+/// Partitions of the partitioned tables of one source. Its position lists them too.
+pub const TABLE_PARTITIONS_MAX: usize = 10_000;
 /// The wait for each step of a login.
 pub const LOGIN_PATIENCE: Duration = Duration::from_secs(10);
 /// The wait for the next byte of an answer, by default.

@@ -129,7 +129,7 @@ pub(super) struct Table {
     pub unidentified: Option<String>,
     /// The oid of what publishes it.
     pub membership: Option<u32>,
-    /// Its file node, which each rewrite changes, or the sum of those of its partitions.
+    /// Its file node, which each rewrite changes.
     pub file: u32,
 }
 
@@ -141,12 +141,11 @@ pub(super) async fn tables(database: &mut Database, oids: &[u32]) -> Result<Vec<
                 FROM pg_publication p JOIN pg_class a ON a.oid = ANY (c.oid || ARRAY(SELECT pg_partition_ancestors(c.oid)::oid))
                 LEFT JOIN pg_publication_rel r ON prpubid = p.oid AND prrelid = a.oid
                 LEFT JOIN pg_publication_namespace s ON pnpubid = p.oid AND pnnspid = a.relnamespace WHERE pubname = {}),
-            files
+            c.relfilenode
         FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace, LATERAL (
             SELECT min(l.oid::regclass::text) FILTER (WHERE l.relpersistence = 'u') unlogged,
                 min(l.oid::regclass::text) FILTER (WHERE l.relreplident <> 'f' AND NOT EXISTS (
-                    SELECT FROM pg_index WHERE indrelid = l.oid AND {IS_IDENTITY})) unidentified,
-                coalesce(sum(l.relfilenode::int8), 0) % 4294967296 files
+                    SELECT FROM pg_index WHERE indrelid = l.oid AND {IS_IDENTITY})) unidentified
             FROM pg_class l WHERE l.relkind = 'r' AND l.oid = ANY (ARRAY(
                 WITH RECURSIVE tree (oid) AS (
                     SELECT c.oid UNION SELECT inhrelid FROM pg_inherits JOIN tree ON inhparent = tree.oid AND c.relkind = 'p'
@@ -176,7 +175,7 @@ pub(super) async fn tables(database: &mut Database, oids: &[u32]) -> Result<Vec<
 const IS_IDENTITY: &str =
     "indisvalid AND indimmediate AND (l.relreplident = 'd' AND indisprimary OR l.relreplident = 'i' AND indisreplident)";
 
-fn oid_array(oids: &[u32]) -> String {
+pub(super) fn oid_array(oids: &[u32]) -> String {
     format!("'{{{}}}'::oid[]", Vec::from_iter(oids.iter().map(u32::to_string)).join(","))
 }
 

@@ -123,6 +123,7 @@ impl Snapshot {
         }
         if progress.since == Lsn(0) {
             progress.since = self.origin.lsn;
+            progress.key = scan.key.iter().map(|column| column.name.clone()).collect();
         } else if scan.key.is_empty() {
             database.io.warn(&format!("The table {} has no key, so its copy begins again and repeats rows.", table.id));
         }

@@ -5,7 +5,7 @@
 //! | `options`, `check` | the settings, and what the database lacks for them |
 //! | `position`, `lsn` | what is committed with the records |
 //! | `task` | copies what is not yet copied, and then streams |
-//! | `catalog`, `tables`, `slot` | what the database has, and whether it still fits the position |
+//! | `catalog`, `tables`, `partitions`, `slot` | what the database has, and whether it still fits the position |
 //! | `copy`, `stream`, `pgoutput` | the two ways in which rows arrive |
 //! | `layout`, `events` | from a row to Debezium's records |
 //!
@@ -18,6 +18,7 @@ mod events;
 mod layout;
 mod lsn;
 mod options;
+mod partitions;
 mod pgoutput;
 mod position;
 mod slot;
@@ -42,6 +43,7 @@ pub const POSTGRES_SOURCE: Class = Class {
 /// The longest time of one read.
 const READ_TIME: Duration = Duration::from_millis(500);
 const COPY_MISSES_DELETES: &str = "A new copy can't know which rows were deleted meanwhile, so these stay in topics and targets";
+const ACCEPT: &str = r#"stop the connector and set its offset to only its present LSN, as in {"lsn": "0/16B3748"}"#;
 
 struct PostgresConnector(Rc<Options>);
 
@@ -110,6 +112,11 @@ impl Database {
              {COPY_MISSES_DELETES}",
             self.io.names().connector
         ))
+    }
+
+    /// The same if the stream itself can go on.
+    fn table_gap(&self, cause: &str) -> Error {
+        Error::Fatal(format!("{}. To accept the gap, {ACCEPT}", self.gap(cause)))
     }
 
     fn show_activity(&self, activity: Option<String>) {

@@ -3,7 +3,7 @@
 use super::lsn::Lsn;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 const VERSION: u32 = 1;
 
@@ -20,12 +20,44 @@ pub(super) struct Position {
     /// The newest snapshot from which rows were copied.
     pub snapshot: Lsn,
     pub history: Option<History>,
+    /// The end of the log when the connector began, or when a user last accepted the database as it is.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub accepted: Option<Lsn>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub disk: Option<Disk>,
     /// The transaction that has last changed the publication's own options.
     pub publication: Option<u32>,
     /// The settings that have chosen `tables`. `None` until the first look at the catalog.
     pub selection: Option<String>,
     /// The tables whose changes are written, by their oids.
     pub tables: BTreeMap<u32, Progress>,
+}
+
+/// Tells an old disk from the one that was copied, while no streamed transaction does.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Disk {
+    /// When the server has started.
+    pub started: String,
+    /// The newest snapshot that the slot has passed on the disk, so that no crash takes it back.
+    pub settled: Lsn,
+    pub is_doubted: bool,
+}
+
+/// Something that may have changed a table's rows without an event. It stays until a new copy, or until a user accepts it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Doubt {
+    Rewritten,
+    Partitions,
+    Key,
+}
+
+/// A partition at the last look.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(super) struct Partition {
+    pub file: u32,
+    /// From the statistics, which can be late.
+    pub has_rows: bool,
 }
 
 /// The log to which the LSNs belong.
@@ -64,6 +96,11 @@ pub(super) struct Progress {
     /// By this LSN, it was dropped or renamed away. Its earlier changes are still to come.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub until: Option<Lsn>,
+    /// Of a partitioned table, by their oids.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub partitions: Option<BTreeMap<u32, Partition>>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub doubts: BTreeSet<Doubt>,
 }
 
 /// The place of a copy.
@@ -75,6 +112,18 @@ pub(super) struct Bookmark {
     pub after: Vec<String>,
     /// The copy waits until the stream is here. Another table may have had its name before, and those changes must come first.
     pub due: Lsn,
+}
+
+impl Progress {
+    /// Whether its copy has not begun.
+    pub fn awaits_copy(&self) -> bool {
+        self.copy.is_some() && self.since == Lsn(0)
+    }
+
+    /// Whether its copy has, or will have, the changes of this commit.
+    pub fn copy_covers(&self, commit: Lsn) -> bool {
+        self.copy.is_some() || commit < self.since
+    }
 }
 
 impl Position {
@@ -101,11 +150,12 @@ impl Position {
         let mut position = stored.map_or(Ok(Position::new()), Position::of)?;
         for table in position.tables.values_mut() {
             (table.since, table.membership) = (table.since.min(lsn), None);
+            (table.partitions, table.doubts) = (None, BTreeSet::new());
             table.copy.iter_mut().for_each(|copy| copy.due = copy.due.min(lsn));
         }
         let unfinished = position.transaction.filter(|last| lsn == position.lsn && lsn <= last.commit);
         position.begin_at(lsn);
-        Ok(Position { transaction: unfinished, snapshot: Lsn(0), history: None, publication: None, ..position })
+        Ok(Position { transaction: unfinished, snapshot: Lsn(0), history: None, disk: None, publication: None, ..position })
     }
 
     pub fn begin_at(&mut self, lsn: Lsn) {

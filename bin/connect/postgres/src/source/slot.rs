@@ -3,7 +3,7 @@
 use super::lsn::Lsn;
 use super::options::Options;
 use super::position::{History, Position};
-use super::{COPY_MISSES_DELETES, Database, READ_TIME};
+use super::{ACCEPT, COPY_MISSES_DELETES, Database, READ_TIME};
 use crate::session::malformed;
 use crate::{Session, quote_identifier};
 use ottla_connect_runtime::{Error, Mutant, Result};
@@ -23,6 +23,9 @@ pub(super) struct Slot {
     stranger: Option<i32>,
     pub fails_over: bool,
     log_end: Lsn,
+    /// Where its log begins. Unlike `confirmed`, this reaches the disk whenever it moves.
+    restart: Option<Lsn>,
+    server_started: String,
 }
 
 impl Slot {
@@ -32,7 +35,8 @@ impl Slot {
             "/* slot */ SELECT plugin = 'pgoutput' AND database = current_database() AND NOT temporary AND NOT two_phase, {IS_LOST},
                 confirmed_flush_lsn,
                 (SELECT pid FROM pg_stat_activity WHERE pid = active_pid AND application_name <> current_setting('application_name')),
-                to_json(s) ->> 'failover' = 'true', greatest(pg_current_wal_lsn() - restart_lsn, 0), pg_current_wal_lsn()
+                to_json(s) ->> 'failover' = 'true', greatest(pg_current_wal_lsn() - restart_lsn, 0), pg_current_wal_lsn(),
+                restart_lsn, extract(epoch FROM pg_postmaster_start_time())
             FROM pg_replication_slots s WHERE slot_name = '{}'",
             database.options.slot
         );
@@ -46,6 +50,8 @@ impl Slot {
             stranger: row.parse(3).ok(),
             fails_over: row.flag(4),
             log_end: row.parse(6)?,
+            restart: row.parse(7).ok(),
+            server_started: row.text(8).to_owned(),
         }))
     }
 
@@ -72,6 +78,12 @@ pub(super) async fn connect(database: &Database, position: &mut Position) -> Res
     }
     let row = session.row("IDENTIFY_SYSTEM").await?;
     let found = History { system: row.parse(0)?, timeline: row.parse(1)?, database: row.parse(3)? };
+    match (&position.history, &mut position.disk) {
+        (None, _) => position.accepted = Some(row.parse(2)?),
+        // A standby's slot may be behind. The history of its timeline tells what it has.
+        (Some(old), Some(disk)) if old.timeline != found.timeline => (disk.started, disk.settled) = (String::new(), Lsn(0)),
+        (Some(_), _) => {}
+    }
     match divergence(&mut session, position, &found, row.parse(2)?).await? {
         Some(cause) if !database.io.has(Mutant::SkipGapCheck) => return Err(database.gap(&cause)),
         Some(_) | None => position.history = Some(found),
@@ -109,7 +121,7 @@ async fn fork(session: &mut Session, old: u32, new: u32) -> Result<Option<Lsn>> 
 }
 
 /// Fails unless the slot has all changes after the position. Gives the LSN up to which it is confirmed.
-pub(super) async fn verify(database: &mut Database, position: &Position) -> Result<Lsn> {
+pub(super) async fn verify(database: &mut Database, position: &mut Position) -> Result<Lsn> {
     let slot = Slot::find(database).await?;
     let name = &database.options.slot;
     database.io.status(|status| {
@@ -119,7 +131,9 @@ pub(super) async fn verify(database: &mut Database, position: &Position) -> Resu
     slot.check_owner(name)?;
     let cause = match slot.confirmed {
         _ if slot.is_lost => "is lost: PostgreSQL has removed its log (see max_slot_wal_keep_size)".to_owned(),
-        Some(confirmed) if confirmed <= position.lsn || database.io.has(Mutant::SkipGapCheck) => return Ok(confirmed),
+        Some(confirmed) if confirmed <= position.lsn || database.io.has(Mutant::SkipGapCheck) => {
+            return verify_disk(database, position, &slot, confirmed).map(|()| confirmed);
+        }
         Some(confirmed) => format!(
             "is at {confirmed}, beyond the position {}: it was created again, another client has read it, or Ottla was restored",
             position.lsn
@@ -127,6 +141,27 @@ pub(super) async fn verify(database: &mut Database, position: &Position) -> Resu
         None => "is being created again".to_owned(),
     };
     Err(database.gap(&format!("the slot {name} {cause}")))
+}
+
+/// A disk from before the copy has a slot from before it. But so has a server that crashes soon after the copy.
+fn verify_disk(database: &Database, position: &mut Position, slot: &Slot, confirmed: Lsn) -> Result<()> {
+    let (snapshot, disk) = (position.snapshot, position.disk.get_or_insert_default());
+    let started = std::mem::replace(&mut disk.started, slot.server_started.clone());
+    // The stream compares a later transaction, and that proves more.
+    if position.transaction.is_none_or(|last| last.commit < snapshot) {
+        if confirmed < disk.settled {
+            return Err(database.table_gap("PostgreSQL has a disk from before the copy"));
+        }
+        disk.is_doubted |= confirmed < snapshot && !started.is_empty() && started != disk.started;
+    }
+    if slot.restart.is_some_and(|restart| restart >= snapshot) {
+        disk.settled = snapshot;
+    }
+    if disk.is_doubted {
+        let doubt = "PostgreSQL has restarted during the copy, or soon after it. If it got an older disk, reset the connector";
+        database.io.warn(&format!("{doubt}. Otherwise, {ACCEPT}."));
+    }
+    Ok(())
 }
 
 /// For a connector without a position: takes the slot over, or creates it. Gives the LSN of its first change.

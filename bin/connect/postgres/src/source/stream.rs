@@ -7,7 +7,7 @@ use super::events::{Events, Origin};
 use super::layout::Layout;
 use super::lsn::Lsn;
 use super::pgoutput::{self, Change, Frame, Message, Relation};
-use super::position::{Position, Transaction};
+use super::position::{Doubt, Position, Transaction};
 use super::{Database, READ_TIME, catalog, slot, tables};
 use crate::limits::{RELATIONS_MAX, STREAM_PATIENCE};
 use crate::session::{Part, malformed};
@@ -200,17 +200,12 @@ impl Stream {
         let (id, mut layout) = (&relation.id, None);
         if database.options.chooses(&id.schema, &id.name)? {
             let definition = catalog::definition_after(database, id.oid, &relation.columns, self.open()?.xid).await?;
-            let known = position.tables.get_mut(&id.oid);
+            let known = position.tables.get(&id.oid);
             // A new table gets a copy, which has this change. One that is already dropped again can't get one.
             if known.is_some() || definition.attributes.is_empty() {
-                let mut no_key = Vec::new();
-                let last_key = known.map_or(&mut no_key, |known| &mut known.key);
-                let old_key = last_key.clone();
-                let made = layout.insert(Layout::of_stream(database, &relation, &definition, last_key).await?);
-                if !old_key.is_empty() && old_key != *last_key {
-                    let risk = "Targets that keep rows under the old key no longer update or delete them";
-                    database.io.warn(&format!("The key of {id} has other columns now. {risk}: fill these from a new copy."));
-                }
+                let mut key = known.map(|known| known.key.clone()).unwrap_or_default();
+                let made = layout.insert(Layout::of_stream(database, &relation, &definition, &mut key).await?);
+                follow_key(database, position, &relation, key, self.open()?.transaction.commit)?;
                 made.warnings.iter().for_each(|warning| database.io.warn(warning));
                 if self.tables.get(&id.oid).is_none_or(|old| old.relation != relation) {
                     database.io.info(&format!("the table {id} has the columns {}", made.summary));
@@ -233,8 +228,7 @@ impl Stream {
             return Err(malformed("a change of a table that was not described"));
         };
         match &mut table.layout {
-            _ if position.tables.get(&oid).is_some_and(|known| known.copy.is_some() || open.transaction.commit < known.since) => {
-            }
+            _ if position.tables.get(&oid).is_some_and(|known| known.copy_covers(open.transaction.commit)) => {}
             Some(layout) => self.events.change(layout, &open.origin, change, batch)?,
             None => tables::forget(database, position, oid),
         }
@@ -255,6 +249,24 @@ impl Stream {
         }
         Ok(())
     }
+}
+
+/// Fails if the records get another key: no change would reach the rows that targets keep under the old one.
+fn follow_key(database: &Database, position: &mut Position, relation: &Relation, key: Vec<String>, commit: Lsn) -> Result<()> {
+    let (id, names) = (&relation.id, Vec::from_iter(relation.columns.iter().map(|column| column.name.as_str())));
+    let Some(known) = position.tables.get_mut(&id.oid).filter(|known| !known.copy_covers(commit)) else { return Ok(()) };
+    let old = std::mem::replace(&mut known.key, key);
+    let is_accepted = position.accepted.is_some_and(|accepted| commit < accepted);
+    if old.is_empty() || old == known.key || is_accepted || database.options.chosen_key(&id.schema, &id.name, &names)?.is_some() {
+        return Ok(());
+    }
+    let may_be_renamed =
+        old.len() == known.key.len() && old.iter().all(|name| known.key.contains(name) || !names.contains(&name.as_str()));
+    if !may_be_renamed {
+        return Err(database.table_gap(&format!("the key of {id} has other columns now")));
+    }
+    known.doubts.insert(Doubt::Key);
+    Ok(())
 }
 
 fn refused(database: &Database, error: ServerError) -> Error {

@@ -2,9 +2,9 @@
 
 use super::catalog::{self, Listed, Publication, Table, TableId};
 use super::options::{Options, Publishing};
-use super::position::{Bookmark, Position, Progress};
+use super::position::{Bookmark, Doubt, Position, Progress};
 use super::slot::DUPLICATE;
-use super::{COPY_MISSES_DELETES, Database, check};
+use super::{ACCEPT, COPY_MISSES_DELETES, Database, check, partitions};
 use crate::limits::TABLES_MAX;
 use crate::quote_identifier;
 use ottla_connect_runtime::{Error, Findings, Result};
@@ -97,8 +97,21 @@ pub(super) async fn reconcile(database: &mut Database, position: &mut Position, 
     let selection = Some(database.options.selection());
     let copies = copies || position.selection == selection;
     admit(database, &survey, position, copies).await?;
+    partitions::verify(database, &survey.tables, position).await?;
+    position.tables.values().for_each(|known| show_doubts(database, known));
     position.selection = selection;
     Ok(())
+}
+
+fn show_doubts(database: &Database, Progress { schema, name, doubts, .. }: &Progress) {
+    for doubt in doubts {
+        let change = match doubt {
+            Doubt::Rewritten => "was rewritten. If ALTER TABLE has changed its values or made it unlogged for a time",
+            Doubt::Partitions => "has other partitions, or rewritten ones. If rows have come, gone or changed with them",
+            Doubt::Key => "has other names in its key. If targets keep rows under the old key, empty them",
+        };
+        database.io.warn(&format!("The table {schema}.{name} {change}, {COPY_AGAIN}. Otherwise, {ACCEPT}."));
+    }
 }
 
 fn verify(database: &Database, survey: &Survey, position: &mut Position) -> Result<()> {
@@ -113,13 +126,8 @@ fn verify(database: &Database, survey: &Survey, position: &mut Position) -> Resu
         if table.membership.is_none() || known.membership != table.membership || table.unlogged.is_some() {
             return Err(database.gap(&format!("the table {} has left the publication {name}, or was published again", table.id)));
         }
-        if std::mem::replace(&mut known.file, table.file) != table.file {
-            let change = if table.is_partitioned {
-                "has other partitions, or rewritten ones. If rows have come, gone or changed with them"
-            } else {
-                "was rewritten. If ALTER TABLE has changed its values or made it unlogged for a time"
-            };
-            database.io.warn(&format!("The table {} {change}, {COPY_AGAIN}.", table.id));
+        if std::mem::replace(&mut known.file, table.file) != table.file && !known.awaits_copy() {
+            known.doubts.insert(Doubt::Rewritten);
         }
         if (&known.schema, &known.name) != (&table.id.schema, &table.id.name) {
             let change = format!("The table {}.{} is now {}", known.schema, known.name, table.id);

@@ -38,7 +38,7 @@ impl Task {
             None => (set_up(&mut database).await?, Phase::New),
         };
         slot::connect(&database, &mut position).await?.close().await;
-        slot::verify(&mut database, &position).await?;
+        slot::verify(&mut database, &mut position).await?;
         tables::reconcile(&mut database, &mut position, copies).await?;
         Ok(Task { checked: database.io.now(), database, position, phase })
     }

@@ -3,7 +3,7 @@
 use crate::script::{Script, answer, row, run, welcome};
 use ottla_connect_data::{Config, Report, Settings};
 use ottla_connect_postgres::POSTGRES_SOURCE;
-use ottla_connect_postgres::limits::TABLES_MAX;
+use ottla_connect_postgres::limits::{TABLE_PARTITIONS_MAX, TABLES_MAX};
 use ottla_connect_runtime::{Build, Error, SourceConnector};
 use serde_json::{Value as Json, json};
 
@@ -100,4 +100,12 @@ fn the_tables_of_a_source_have_a_limit() {
     let tables = Vec::from_iter((0..=TABLES_MAX).flat_map(|oid| row(&format!("{oid}|public|t{oid}|f|{oid}"))));
     let answers = [one("7001|2|0/300|shop"), Vec::new(), one("t|f|0/100||f|0|0/300"), one("700|t|f|t|t|t|t"), answer(&tables)];
     assert!(failure(&answers).contains("several connectors"));
+}
+
+#[test]
+fn the_partitions_of_a_source_have_a_limit() {
+    let start = [one("7001|2|0/300|shop"), Vec::new(), one("t|f|0/100||f|0|0/300"), one("700|t|t|t|t|t|t")];
+    let partitions = answer(&row("16400|1|p|1|f|f|7|t").repeat(TABLE_PARTITIONS_MAX + 1));
+    let tables = [one("16400|public|t|t|16400"), one("16400|public|t|t|t|t|f|t|NULL|NULL|16500|0"), partitions];
+    assert!(failure(&[&start[..], &tables[..]].concat()).contains("partitions. Divide them"));
 }

@@ -1,0 +1,131 @@
+//! Finds rows that came or went with a partition. The stream of a partitioned table has no changes for them.
+
+use super::Database;
+use super::catalog::{Table, oid_array};
+use super::position::{Doubt, Partition, Position};
+use crate::limits::TABLE_PARTITIONS_MAX;
+use crate::{Row, quote_literal};
+use ottla_connect_runtime::{Error, Result};
+use std::collections::BTreeMap;
+
+/// So many rows of a partition are looked at. Its oldest ones come first, as a rule.
+const SAMPLE_ROWS: usize = 1000;
+
+struct Leaf {
+    /// Quoted.
+    name: String,
+    state: Partition,
+    /// `TRUNCATE` drops the planner's count of rows, and a rewrite renews it.
+    is_uncounted: bool,
+    /// The transaction that has joined it to the tree, and whether that has created it too.
+    joined: String,
+    is_native: bool,
+}
+
+enum Verdict {
+    Harmless,
+    Unsure,
+    Gap(String),
+}
+
+/// Fails if rows are missing or left over, and notes a doubt if they may be.
+pub(super) async fn verify(database: &mut Database, tables: &[Table], position: &mut Position) -> Result<()> {
+    let roots = Vec::from_iter(tables.iter().filter(|table| table.is_partitioned).map(|table| table.id.oid));
+    if roots.is_empty() {
+        return Ok(());
+    }
+    let mut trees = leaves(database, &roots).await?;
+    for root in roots {
+        let Some(known) = position.tables.get_mut(&root) else { continue };
+        let new = trees.remove(&root).unwrap_or_default();
+        let old = known.partitions.replace(new.iter().map(|(oid, leaf)| (*oid, leaf.state)).collect());
+        let Some(old) = old.filter(|_| !known.awaits_copy()) else { continue };
+        for verdict in compare(database, &old, &new).await? {
+            match verdict {
+                Verdict::Harmless => {}
+                Verdict::Unsure => _ = known.doubts.insert(Doubt::Partitions),
+                Verdict::Gap(cause) => return Err(database.table_gap(&cause)),
+            }
+        }
+    }
+    Ok(())
+}
+
+/// The partitions of each root. It locks none, so it does not wait for a `VACUUM FULL`.
+async fn leaves(database: &mut Database, roots: &[u32]) -> Result<BTreeMap<u32, BTreeMap<u32, Leaf>>> {
+    let sql = format!(
+        "/* partitions */ WITH RECURSIVE tree (root, oid, joined) AS (
+            SELECT inhparent, inhrelid, xmin FROM pg_inherits WHERE inhparent = ANY ({}) UNION ALL
+            SELECT root, inhrelid, CASE WHEN age(i.xmin) BETWEEN 0 AND age(joined) OR age(joined) < 0 THEN i.xmin ELSE joined END
+            FROM pg_inherits i JOIN tree ON inhparent = tree.oid)
+        SELECT root, c.oid, c.oid::regclass, relfilenode, pg_stat_get_live_tuples(c.oid) > 0, reltuples < 0, joined, EXISTS (
+            SELECT FROM pg_depend d WHERE classid = 'pg_type'::regclass AND objid = reltype AND deptype = 'i' AND d.xmin = joined)
+        FROM tree JOIN pg_class c USING (oid) WHERE relkind = 'r' LIMIT {TABLE_PARTITIONS_MAX} + 1",
+        oid_array(roots)
+    );
+    let rows = database.session.query(&sql).await?;
+    if rows.len() > TABLE_PARTITIONS_MAX {
+        let cause = format!("The chosen tables have more than {TABLE_PARTITIONS_MAX} partitions");
+        return Err(Error::Fatal(format!("{cause}. Divide them among several connectors.")));
+    }
+    let mut trees = BTreeMap::<u32, BTreeMap<u32, Leaf>>::new();
+    for row in rows {
+        let state = Partition { file: row.parse(3)?, has_rows: row.flag(4) };
+        let leaf = Leaf { name: row.parse(2)?, state, is_uncounted: row.flag(5), joined: row.parse(6)?, is_native: row.flag(7) };
+        trees.entry(row.parse(0)?).or_default().insert(row.parse(1)?, leaf);
+    }
+    Ok(trees)
+}
+
+async fn compare(database: &mut Database, old: &BTreeMap<u32, Partition>, new: &BTreeMap<u32, Leaf>) -> Result<Vec<Verdict>> {
+    // The stream does have a `TRUNCATE` of the whole table.
+    let is_partial = old.iter().any(|(oid, before)| new.get(oid).is_some_and(|leaf| leaf.state.file == before.file));
+    let mut verdicts = Vec::new();
+    for (oid, leaf) in new {
+        verdicts.push(match old.get(oid) {
+            None => joined(database, *oid, leaf).await?,
+            Some(before) if before.file == leaf.state.file => Verdict::Harmless,
+            Some(before) if before.has_rows && leaf.is_uncounted && is_partial => {
+                Verdict::Gap(format!("the partition {} was truncated", leaf.name))
+            }
+            Some(_) => Verdict::Unsure,
+        });
+    }
+    for oid in old.keys().filter(|oid| !new.contains_key(oid)) {
+        verdicts.push(left(database, *oid).await?);
+    }
+    Ok(verdicts)
+}
+
+async fn joined(database: &mut Database, oid: u32, leaf: &Leaf) -> Result<Verdict> {
+    let size = format!("/* empty */ SELECT pg_relation_size({oid}::oid) = 0");
+    if database.session.row(&size).await?.flag(0) {
+        return Ok(Verdict::Harmless);
+    }
+    let questions = format!("bool_and(age(xmin) > age({0}::xid)), bool_or(xmin = {0}::xid)", quote_literal(&leaf.joined));
+    Ok(match sample(database, oid, &leaf.name, &questions).await? {
+        Some(row) if leaf.is_native && !row.flag(1) => Verdict::Harmless,
+        Some(row) if row.flag(0) => Verdict::Gap(format!("the partition {} was attached with rows", leaf.name)),
+        Some(_) | None => Verdict::Unsure,
+    })
+}
+
+async fn left(database: &mut Database, oid: u32) -> Result<Verdict> {
+    let sql = format!("/* detached */ SELECT oid::regclass FROM pg_class WHERE oid = {oid}");
+    let Some(table) = database.session.query(&sql).await?.pop() else { return Ok(Verdict::Unsure) };
+    let has_rows = sample(database, oid, table.text(0), "count(*) > 0").await?.is_some_and(|row| row.flag(0));
+    Ok(if has_rows { Verdict::Gap(format!("the partition {} was detached with rows", table.text(0))) } else { Verdict::Unsure })
+}
+
+/// `None` if the role may read only the root, or the partition is gone.
+async fn sample(database: &mut Database, oid: u32, table: &str, questions: &str) -> Result<Option<Row>> {
+    let allowed = format!(
+        "/* readable */ SELECT 1 FROM pg_class WHERE oid = {oid} AND has_table_privilege(oid, 'SELECT')
+        AND has_schema_privilege(relnamespace, 'USAGE') AND NOT row_security_active(oid)"
+    );
+    if database.session.query(&allowed).await?.is_empty() {
+        return Ok(None);
+    }
+    let sql = format!("/* sample */ SELECT {questions} FROM (SELECT xmin FROM ONLY {table} LIMIT {SAMPLE_ROWS}) sample");
+    database.session.row(&sql).await.map(Some)
+}
