@@ -3,7 +3,7 @@
 
     cargo build --release -p ottla && python3 tests/lanes/golden_folder.py LEVEL
 
-Run it once for each new level of ottla.version, after you have added the new formats here. Never replace an existing folder.
+Run it once for each new level of ottla.version, after you have added the new formats here. Never replace the folder of a release.
 From level 5 on, the archive has two folders: `data`, and `store` with the objects of tiered storage and of a backup.
 """
 import glob
@@ -52,6 +52,7 @@ def fill(cluster, level):
         add_groups(cluster.brokers[0], ottla)
         add_objects(cluster.brokers[0], ottla)
     if level >= 6:
+        ottla("kafka-topics --create --topic pinned --replica-assignment 1")
         ottla("topic create failed --partitions 1 --config errors.deadletterqueue.group.enable=true")
         ottla("kafka-configs --alter --entity-type groups --entity-name menders --add-config share.auto.offset.reset=earliest,"
               "errors.deadletterqueue.topic.name=failed,errors.deadletterqueue.copy.record.enable=true")
