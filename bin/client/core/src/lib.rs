@@ -35,6 +35,8 @@ mod producer;
 #[doc(hidden)]
 pub mod query_keys;
 mod reader;
+#[doc(hidden)]
+pub mod restarts;
 mod topic_lookup;
 mod topic_partition;
 mod transaction;

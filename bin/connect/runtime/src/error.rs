@@ -2,23 +2,8 @@
 
 use ottla_base::protocol::ErrorCode;
 use ottla_client_core::Failure;
+use ottla_client_core::restarts::{ABORTING, TOPIC_LIMITS};
 use std::fmt;
-
-/// These errors end a transaction, but a producer with a new epoch can go on.
-const ABORTING: [ErrorCode; 6] = [
-    ErrorCode::InvalidProducerEpoch,
-    ErrorCode::InvalidProducerIdMapping,
-    ErrorCode::InvalidTxnState,
-    ErrorCode::OutOfOrderSequenceNumber,
-    ErrorCode::TransactionAbortable,
-    ErrorCode::UnknownProducerId,
-];
-
-/// A topic refuses the same record at each restart, until a person raises this setting of it.
-const TOPIC_LIMITS: [(ErrorCode, &str); 2] = [
-    (ErrorCode::MessageTooLarge, "max.message.bytes"),
-    (ErrorCode::InvalidTimestamp, "message.timestamp.after.max.ms or message.timestamp.before.max.ms"),
-];
 
 /// The reason why a task does not go on. Users read the texts, so they name the remedy and hold no password.
 #[derive(Clone, PartialEq, Eq, Debug)]
