@@ -15,8 +15,9 @@ const STATE_MAX: Duration = Duration::from_secs(30);
 
 pub fn validate(files: &[ConnectorFile], worker: &Worker) -> Result<(), Failed> {
     let mut problems = Vec::new();
-    for ConnectorFile { name, class, request } in files {
-        let answer = worker.send("PUT", &["connector-plugins", class, "config", "validate"], "", Some(&request["config"]))?;
+    for file @ ConnectorFile { name, class, request } in files {
+        let answer = worker.send("PUT", &["connector-plugins", class, "config", "validate"], "", Some(&request["config"]));
+        let answer = answer.map_err(|Failed(why)| Failed(file.scrub(&why)))?;
         warn(name, &answer);
         if answer["error_count"] == 0 {
             say(&format!("Connector {name} is valid."));
@@ -24,7 +25,9 @@ pub fn validate(files: &[ConnectorFile], worker: &Worker) -> Result<(), Failed> 
         }
         problems.push(format!("Connector {name} is invalid:"));
         for setting in items(&answer["configs"]).map(|config| &config["value"]) {
-            problems.extend(items(&setting["errors"]).map(|error| format!("{}: {}", text(&setting["name"]), text(error))));
+            problems.extend(
+                items(&setting["errors"]).map(|error| format!("{}: {}", text(&setting["name"]), file.scrub(text(error)))),
+            );
         }
     }
     if problems.is_empty() { Ok(()) } else { Err(Failed(problems.join("\n"))) }
@@ -114,7 +117,7 @@ pub fn delete(worker: &Worker, name: &str) -> Result<(), Failed> {
 }
 
 fn after_saving(worker: &Worker, file: &ConnectorFile, answer: Result<Value, Failed>) -> Result<(), Failed> {
-    warn(&file.name, &answer.map_err(|Failed(why)| Failed(format!("{}: {why}", file.name)))?);
+    warn(&file.name, &answer.map_err(|Failed(why)| Failed(format!("{}: {}", file.name, file.scrub(&why))))?);
     await_start(worker, &file.name)
 }
 
@@ -131,7 +134,11 @@ fn set_state(worker: &Worker, name: &str, verb: &str, state: &str) -> Result<(),
 fn await_start(worker: &Worker, name: &str) -> Result<(), Failed> {
     let mut condition = None;
     poll_until(STATE_MAX, || {
-        let status = worker.find(name, "status")?;
+        let mut status = worker.find(name, "status")?;
+        if failed_part(&status).is_some() {
+            // The trace may have a password.
+            status = worker.summary(name)?.0.status;
+        }
         if let Some(failed) = failed_part(&status) {
             return Err(Failed(format!("Connector {name} exists, but has failed: {}", text(&failed["trace"]))));
         }

@@ -1,6 +1,6 @@
 //! [`WorkerOptions`]: the options with which a command finds a worker and logs in.
 
-use ottla_client::connect::{ConnectClient, ConnectFailure};
+use ottla_client::connect::{ConnectClient, ConnectFailure, Summary};
 use ottla_client::{CONFIG_VARIABLE, ClientFile};
 use ottla_tools::cli::Failed;
 use serde_json::Value;
@@ -55,6 +55,15 @@ impl WorkerOptions {
 impl Worker {
     pub fn send(&self, method: &str, path: &[&str], query: &str, body: Option<&Value>) -> Result<Value, Failed> {
         self.0.send(method, path, query, body, PATIENCE).map_err(explain)
+    }
+
+    pub fn summaries(&self) -> Result<Vec<Summary>, Failed> {
+        self.0.summaries(PATIENCE).map_err(explain)
+    }
+
+    /// A connector's status without secrets, and its topics.
+    pub fn summary(&self, connector: &str) -> Result<(Summary, Vec<Value>), Failed> {
+        self.0.summary(connector, PATIENCE).map_err(explain)
     }
 
     /// A request without a body, about one connector.

@@ -1,5 +1,7 @@
 //! [`ConnectorFile`]: a connector's settings from JSON or properties. No error quotes the file, which may have a password.
 
+use ottla_client::connect::without_secrets;
+use ottla_connect_data::settings::is_secret;
 use ottla_system::configuration::java_properties;
 use ottla_system::text_file;
 use ottla_tools::cli::Failed;
@@ -14,6 +16,15 @@ pub struct ConnectorFile {
     pub class: String,
     /// The body of the request that creates the connector.
     pub request: Value,
+}
+
+impl ConnectorFile {
+    /// Apache's workers quote the values that they refuse.
+    pub fn scrub(&self, text: &str) -> String {
+        let mut secrets = self.request["config"].as_object().cloned().unwrap_or_default();
+        secrets.retain(|name, value| value.as_str().is_some_and(|value| is_secret(name, value)));
+        without_secrets(text, &secrets.into())
+    }
 }
 
 /// Reads all files before a command acts on the first.

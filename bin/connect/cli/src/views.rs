@@ -1,6 +1,7 @@
 //! The commands that print tables.
 
 use crate::connection::Worker;
+use ottla_client::connect::Summary;
 use ottla_connect_data::settings::{HIDDEN, is_secret};
 use ottla_tools::cli::Failed;
 use ottla_tools::cli::output::{Cell, Report, Section};
@@ -24,13 +25,15 @@ pub fn plugins(worker: &Worker) -> Result<Report, Failed> {
 }
 
 pub fn list(worker: &Worker) -> Result<Report, Failed> {
-    let all = worker.send("GET", &["connectors"], "expand=status", None)?;
-    Ok(report([section("connectors", COLUMNS, members(&all).map(|(_, connector)| summary(&connector["status"])))]))
+    let all = worker.summaries()?;
+    let causes = all.iter().filter_map(|one| Some(vec![one.name.as_str().into(), one.cause()?.into()]));
+    let causes = Some(section("causes", &["name", "cause"], causes)).filter(|causes| !causes.is_empty());
+    Ok(report([section("connectors", COLUMNS, all.iter().map(|one| summary(&one.status)))].into_iter().chain(causes)))
 }
 
 pub fn describe(worker: &Worker, name: &str) -> Result<Report, Failed> {
-    let (status, topics, config) =
-        (worker.ask("GET", name, "status")?, worker.find(name, "topics")?, worker.find(name, "config")?);
+    let (Summary { status, .. }, topics) = worker.summary(name)?;
+    let config = worker.find(name, "config")?;
     let counters = members(&status["tasks"][0]["counters"]).map(|(name, value)| vec![name.as_str().into(), cell(value)]);
     // Apache's workers answer with the passwords.
     let settings = members(&config).map(|(name, value)| {
@@ -41,7 +44,7 @@ pub fn describe(worker: &Worker, name: &str) -> Result<Report, Failed> {
         section("connectors", COLUMNS, [summary(&status)]),
         section("notes", &["note", "text"], items(&status["tasks"]).chain([&status["connector"]]).flat_map(notes)),
         section("counters", &["counter", "value"], counters),
-        section("topics", &["topic"], items(&topics[name]["topics"]).map(|topic| vec![cell(topic)])),
+        section("topics", &["topic"], topics.iter().map(|topic| vec![cell(topic)])),
         section("settings", &["setting", "value"], settings),
     ];
     Ok(report(sections.into_iter().filter(|section| !section.is_empty())))

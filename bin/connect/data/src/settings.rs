@@ -309,8 +309,21 @@ pub fn most_similar<'a>(given: &str, names: &mut dyn Iterator<Item = &'a str>) -
 /// Whether a setting holds a secret: by its name, also a misspelt one, or because its value is a URL with a login.
 #[must_use]
 pub fn is_secret(name: &str, value: &str) -> bool {
-    const PARTS: [&str; 10] =
-        ["passw", "passphrase", "secret", "token", "jaas", "user.info", "api.key", "apikey", "keystore.key", "private.key"];
+    const PARTS: [&str; 13] = [
+        "passw",
+        "passphrase",
+        "secret",
+        "token",
+        "jaas",
+        "user.info",
+        "api.key",
+        "apikey",
+        "keystore.key",
+        "private.key",
+        "account.key",
+        "keyfile",
+        "authorization",
+    ];
     let (name, value) = (name.to_lowercase(), value.to_lowercase());
     let last_word = name.rsplit(['.', '_', '-']).next().unwrap_or_default();
     let has_login = value.contains('@') && (value.contains("://") || ["url", "uri"].contains(&last_word));

@@ -59,7 +59,7 @@ fn a_setting_without_effect_gets_a_warning() {
 #[test]
 fn secrets_are_known_by_name_or_value() {
     let secrets = "database.password=a database.pasword=a redis.pass=a value.converter.basic.auth.user.info=a redis.uri=redis://:a@b \
-                   connection.url=jdbc:postgresql://b/c?PASSWORD=a";
+                   connection.url=jdbc:postgresql://b/c?PASSWORD=a keyfile=a http.authorization=a azblob.account.key=a";
     assert!(config(secrets).iter().all(|(name, value)| is_secret(name, value)));
     let others = "database.user=a@b key.converter=a connection.url=http://b basic.auth.credentials.source=USER_INFO \
                   transforms.hidePassword.type=MaskField$Value";
