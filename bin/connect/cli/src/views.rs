@@ -53,8 +53,13 @@ pub fn describe(worker: &Worker, name: &str) -> Result<Report, Failed> {
 /// The REST API calls a connector `RUNNING` even if its task has failed, or waits.
 fn summary(status: &Value) -> Vec<Cell> {
     let (connector, task) = (&status["connector"], &status["tasks"][0]);
-    let state =
-        if task["problem"].is_string() { "WAITING".into() } else { cell(&failed_part(status).unwrap_or(connector)["state"]) };
+    let has_task = |state: &str| items(&status["tasks"]).any(|task| task["state"] == state);
+    let state = match connector["state"].as_str() {
+        _ if has_task("FAILED") => "FAILED".into(),
+        Some("RUNNING") if has_task("UNASSIGNED") => "UNASSIGNED".into(),
+        Some("RUNNING") if task["problem"].is_string() => "WAITING".into(),
+        state => state.into(),
+    };
     vec![
         cell(&status["name"]),
         cell(&status["type"]),
