@@ -16,6 +16,8 @@ use ottla_web::metrics::exposition::CONTENT_TYPE;
 use serde_json::{Value, json};
 
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
+const HELD_NOTICE: &str =
+    "This connector is a held copy. Leave its slot and its publication alone: the original may still use them.";
 
 pub fn about(call: &Call) -> Reply {
     ok(&json!({ "version": VERSION, "commit": "ottla", "kafka_cluster_id": call.worker.node.view().cluster_id }))
@@ -83,7 +85,8 @@ pub fn notices(call: &Call) -> Reply {
 
 pub fn deletion_notice(worker: &Worker, stored: &Stored) -> Option<String> {
     let loaded = Loaded::new(&worker.settings, &stored.definition.config);
-    Some(loaded.scrubber.scrub(&loaded.connector?.deletion_notice()?))
+    let notice = loaded.connector?.deletion_notice()?;
+    Some(if stored.is_held { HELD_NOTICE.to_owned() } else { loaded.scrubber.scrub(&notice) })
 }
 
 pub fn info(definition: &Definition, target: Target) -> Value {
