@@ -78,6 +78,8 @@ fn connectors_are_held_after_a_restore_or_an_adoption_and_then_go_on() {
 fn release(worker: &Worker, written: &str) {
     for name in ["out", "in"] {
         worker.api.await_task(name, "activity", "another cluster");
+        assert_eq!(worker.api.metric("waiting", name), Some(1));
+        super::commands::run(worker, "list", 0, &format!("ottla connect resume {name}"));
         assert_eq!((worker.api.task(name)["state"].take(), worker.read("out")), (json!("PAUSED"), written.to_owned()));
         assert_eq!(worker.api.ask("PUT", &format!("{name}/resume")).status, 202);
     }

@@ -16,7 +16,9 @@ type Family = (&'static str, Kind, &'static str, fn(&Report) -> Option<u64>);
 
 const STATE: &str = "ottla_connect_connector_state";
 const OF_CONNECTOR: &[Family] = &[
-    ("ottla_connect_connector_waiting", Gauge, "1 during an outage.", |it| Some(it.status.outage.is_some().into())),
+    ("ottla_connect_connector_waiting", Gauge, "1 during an outage, or while it is held.", |it| {
+        Some(it.status.outage.is_some().into())
+    }),
     ("ottla_connect_connector_waiting_seconds", Gauge, "The age of the outage, or 0.", |it| {
         Some(it.status.outage.as_ref().map_or(0, |outage| (now_ms() - outage.since_ms).max(0).unsigned_abs() / 1000))
     }),

@@ -17,7 +17,7 @@ use slog::{Logger, error, info, o, warn};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex, TryLockError};
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 const RESTART_PAUSE: Duration = Duration::from_secs(1);
 /// A connector that does not run measures its lag so often.
@@ -80,10 +80,14 @@ impl Report {
             (report.status.outage, report.is_denied) = (Some(Outage { cause, since_ms }), true);
         }
         if stored.is_held {
-            report.status.activity = Some(format!(
-                "is held, because it comes from another cluster; when it no longer runs there, run `ottla connect resume {}`",
+            let cause = format!(
+                "is held, because it comes from a backup or another cluster; when it runs nowhere else, run `ottla connect resume {}`",
                 stored.definition.name
-            ));
+            );
+            let started = worker.started.duration_since(UNIX_EPOCH).unwrap_or_default();
+            let outage = Outage { cause: cause.clone(), since_ms: started.as_millis().try_into().unwrap_or_default() };
+            report.status.outage = (stored.target == Target::Paused).then_some(outage);
+            report.status.activity = Some(cause);
         }
         report.is_denied &= report.status.outage.is_some();
         report
