@@ -75,6 +75,23 @@ fn connectors_are_held_after_a_restore_or_an_adoption_and_then_go_on() {
     third.await_file("out", "1\n2\n3\n4\n");
 }
 
+#[test]
+fn connectors_are_held_if_the_command_topic_alone_is_restored() {
+    let (broker, mut first) = start("connect-alone", &[]);
+    first.append("in", "");
+    first.api.create("in", &source("in", "lines"));
+    first.api.create("out", &sink("lines", "out"));
+    first.stop();
+    let place = broker.folder.join("backups").display().to_string();
+    broker.print(&["backup", "create", "--to", &place]);
+    broker.print(&["topic", "delete", COMMAND_TOPIC, "--force"]);
+    broker.print(&["backup", "restore", "--from", &place, "--topic", COMMAND_TOPIC]);
+    let second = Worker::start(&broker, &[]);
+    second.append("in", "1\n");
+    release(&second, "");
+    second.await_file("out", "1\n");
+}
+
 fn release(worker: &Worker, written: &str) {
     for name in ["out", "in"] {
         worker.api.await_task(name, "activity", "another cluster");

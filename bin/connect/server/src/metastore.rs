@@ -4,10 +4,11 @@
 //!
 //! ```text
 //! {"takeover":  {"term": RANDOM, "url": URL}}
-//! {"connector": {"state": STATE, "cluster": ID, "definition": {"name": NAME, "config": {SETTING: TEXT | {"base64": SECRET}},
+//! {"connector": {"state": STATE, "cluster": ID, "topic_id": ID,
+//!                "definition": {"name": NAME, "config": {SETTING: TEXT | {"base64": SECRET}},
 //!                "author": USER | null, "basis": as for SQL | null, "reads": [TOPIC], "writes": [TOPIC],
 //!                "file": PATH | null}}}
-//! {"state":     {"name": NAME, "state": "RUNNING" | "PAUSED" | "STOPPED", "cluster": ID}}
+//! {"state":     {"name": NAME, "state": "RUNNING" | "PAUSED" | "STOPPED", "cluster": ID, "topic_id": ID}}
 //! {"used":      {"name": NAME, "topics": [TOPIC]}}
 //! {"unused":    {"name": NAME}}
 //! {"deleted":   {"name": NAME}}
@@ -40,11 +41,13 @@ pub enum Entry {
         state: Target,
         definition: Definition,
         cluster: Option<String>,
+        topic_id: Option<String>,
     },
     State {
         name: String,
         state: Target,
         cluster: Option<String>,
+        topic_id: Option<String>,
     },
     /// The connector has used these topics, too.
     Used {
@@ -93,7 +96,7 @@ pub struct Stored {
     pub used: Arc<BTreeSet<String>>,
     /// Whether it has ever used a topic, and so has a position.
     pub has_worked: bool,
-    /// It comes from another cluster, whose workers may still use its database, and nobody has resumed it here.
+    /// It comes from a backup or another cluster, whose workers may still use its database, and nobody has resumed it here.
     pub is_held: bool,
 }
 
@@ -101,6 +104,8 @@ pub struct Stored {
 pub struct Metastore {
     /// The id of the worker's cluster.
     cluster: Option<String>,
+    /// The id of the command topic. It changes if the topic is restored alone.
+    pub topic_id: String,
     offset_end: i64,
     term: String,
     active: Option<Endpoint>,
@@ -112,14 +117,15 @@ pub struct Metastore {
 }
 
 impl Metastore {
-    pub fn of_cluster(cluster: Option<String>) -> Metastore {
-        Metastore { cluster, ..Metastore::default() }
+    pub fn new(cluster: Option<String>, topic_id: &str) -> Metastore {
+        Metastore { cluster, topic_id: topic_id.to_owned(), ..Metastore::default() }
     }
 
-    /// An order to run counts only in the cluster in which it was given.
-    fn set_target(&mut self, name: &str, target: Target, cluster: Option<&String>) {
+    /// An order to run counts only in the cluster and the topic in which it was given.
+    fn set_target(&mut self, name: &str, target: Target, cluster: Option<&String>, topic_id: Option<&String>) {
         let Some(stored) = self.connectors.get_mut(name) else { return };
-        let is_foreign = cluster.is_some() && cluster != self.cluster.as_ref();
+        let is_foreign =
+            (cluster.is_some() && cluster != self.cluster.as_ref()) || topic_id.is_some_and(|id| *id != self.topic_id);
         stored.is_held = is_foreign || (stored.is_held && target != Target::Running);
         stored.target = if is_foreign && target == Target::Running { Target::Paused } else { target };
     }
@@ -147,16 +153,16 @@ impl commands::Metastore for Metastore {
     fn apply(&mut self, offset: i64, entry: Entry) -> Result<(), String> {
         match entry {
             Entry::Takeover { term, url } => (self.term, self.active) = (term, Endpoint::parse(&url).ok()),
-            Entry::Connector { state, definition, cluster } => {
+            Entry::Connector { state, definition, cluster, topic_id } => {
                 self.deleted.remove(&definition.name);
                 self.file_authors.extend(definition.file.clone().map(|file| (file, definition.author.clone())));
                 let (name, definition) = (definition.name.clone(), Arc::new(definition));
                 let old = self.connectors.remove(&name).map(|old| (old.used, old.has_worked, old.is_held));
                 let (used, has_worked, is_held) = old.unwrap_or_default();
                 self.connectors.insert(name.clone(), Stored { definition, target: state, used, has_worked, is_held });
-                self.set_target(&name, state, cluster.as_ref());
+                self.set_target(&name, state, cluster.as_ref(), topic_id.as_ref());
             }
-            Entry::State { name, state, cluster } => self.set_target(&name, state, cluster.as_ref()),
+            Entry::State { name, state, cluster, topic_id } => self.set_target(&name, state, cluster.as_ref(), topic_id.as_ref()),
             Entry::Used { name, topics } => {
                 if let Some(stored) = self.connectors.get_mut(&name) {
                     Arc::make_mut(&mut stored.used).extend(topics);

@@ -97,7 +97,7 @@ impl Follower for Worker {
 
     fn empty_metastore(&self, topic_id: &str) -> Arc<Metastore> {
         // Without a topic, the caller holds the lock of the view.
-        Arc::new(Metastore::of_cluster((!topic_id.is_empty()).then(|| self.cluster_id())))
+        Arc::new(Metastore::new((!topic_id.is_empty()).then(|| self.cluster_id()), topic_id))
     }
 
     fn reconcile(self: &Arc<Self>, metastore: &Metastore, writer: Option<&Arc<CommandWriter>>) {

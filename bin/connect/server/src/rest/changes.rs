@@ -121,7 +121,8 @@ fn store(call: &Call, definition: Definition, old: Option<&Stored>, state: Targe
     if let Some(problem) = conflict(&call.worker, &call.user, &definition)? {
         return Err(Code::BadRequest.error(problem));
     }
-    call.worker.node.commit(&writer, &Entry::Connector { state, definition, cluster: Some(call.worker.cluster_id()) }).map(drop)
+    let (cluster, topic_id) = (Some(call.worker.cluster_id()), Some(call.worker.node.metastore().topic_id.clone()));
+    call.worker.node.commit(&writer, &Entry::Connector { state, definition, cluster, topic_id }).map(drop)
 }
 
 /// To forget an old name or file would give its data to the next user, so a new one is refused.
@@ -166,9 +167,8 @@ pub fn delete(call: &Call) -> Reply {
 pub fn set_target(call: &Call, state: Target) -> Reply {
     let change = call.change()?;
     if change.stored.target != state {
-        call.worker
-            .node
-            .commit(&change.writer, &Entry::State { name: call.name.clone(), state, cluster: Some(call.worker.cluster_id()) })?;
+        let (cluster, topic_id) = (Some(call.worker.cluster_id()), Some(call.worker.node.metastore().topic_id.clone()));
+        call.worker.node.commit(&change.writer, &Entry::State { name: call.name.clone(), state, cluster, topic_id })?;
         call.log(&call.name, &format!("the connector is {state:?}").to_lowercase());
     }
     call.worker.tasks.settle(&call.name, state)?;
