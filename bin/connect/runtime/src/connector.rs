@@ -200,7 +200,7 @@ impl Connector {
         let mut store = self.store(io);
         let stored = store.take_over().await?;
         let altered = match &self.0 {
-            Job::Source(job) => source::offsets::alter(job, stored, offsets)?,
+            Job::Source(job) => source::offsets::alter(job, stored, offsets, store.topic_id().await?)?,
             Job::Sink(job) => sink::offsets::alter(io, job, stored, offsets).await?,
         };
         store.publish(&altered).await
@@ -211,7 +211,10 @@ impl Connector {
         let mut store = self.store(io);
         let stored = store.take_over().await?;
         match &self.0 {
-            Job::Source(job) => store.publish(&Json::Null).await.map(|()| job.connector.reset_notice()),
+            Job::Source(job) => {
+                let state = source::offsets::reset(store.topic_id().await?);
+                store.publish(&state).await.map(|()| job.connector.reset_notice())
+            }
             Job::Sink(_) => store.publish(&sink::offsets::reset(stored)?).await.map(|()| None),
         }
     }

@@ -9,10 +9,10 @@
 //! The order of a start matters. Before the fence, an earlier task can still commit. And a deposed leader names an old end of the
 //! topic. So a task commits a barrier, and reads up to its offset.
 //!
-//! The state has no producer id and no id of this topic, so it holds in a restored cluster.
+//! The state has no producer id, so it holds in a restored cluster.
 
 use crate::limits::TRANSACTION_MS_MAX;
-use crate::partitions::{bound, scan};
+use crate::partitions::{bound, describe, scan};
 use crate::{Error, Io, Result};
 use ottla_base::protocol::ErrorCode;
 use ottla_base::record::{Codec, Draft};
@@ -81,6 +81,11 @@ impl OffsetStore {
             self.commit_barrier().await?;
         }
         Ok(state)
+    }
+
+    /// It changes if the topic is restored alone, but not with its cluster.
+    pub(crate) async fn topic_id(&self) -> Result<Option<String>> {
+        Ok(describe(&self.io, vec![self.at.topic.clone()]).await?.get(&self.at.topic).map(|topic| topic.id.to_string()))
     }
 
     /// The state as a bystander sees it.

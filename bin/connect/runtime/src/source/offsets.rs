@@ -11,6 +11,8 @@ use std::collections::BTreeMap;
 pub(super) struct State {
     pub(super) position: Option<Json>,
     pub(super) topic_ids: BTreeMap<String, String>,
+    /// The id of the topic to which this state was written.
+    pub(super) offsets_topic_id: Option<String>,
 }
 
 impl State {
@@ -23,14 +25,18 @@ pub(crate) fn list(job: &SourceJob, stored: Option<Json>) -> Result<Vec<Offset>>
     Ok(Vec::from_iter(State::read(stored)?.position.map(|offset| Offset { partition: job.connector.partition(), offset })))
 }
 
+pub(crate) fn reset(offsets_topic_id: Option<String>) -> Json {
+    json!(State { offsets_topic_id, ..State::default() })
+}
+
 /// A user who sets the position also accepts the topics as they are.
-pub(crate) fn alter(job: &SourceJob, stored: Option<Json>, offsets: &[Offset]) -> Result<Json> {
+pub(crate) fn alter(job: &SourceJob, stored: Option<Json>, offsets: &[Offset], offsets_topic_id: Option<String>) -> Result<Json> {
     let own = job.connector.partition();
     match offsets {
-        [Offset { partition, offset: Json::Null }] if *partition == own => Ok(Json::Null),
+        [Offset { partition, offset: Json::Null }] if *partition == own => Ok(reset(offsets_topic_id)),
         [Offset { partition, offset }] if *partition == own => {
             let position = job.connector.alter(State::read(stored)?.position.as_ref(), offset).map_err(Error::Fatal)?;
-            Ok(json!(State { position: Some(position), ..State::default() }))
+            Ok(json!(State { position: Some(position), offsets_topic_id, ..State::default() }))
         }
         _ => Err(Error::Fatal("send one offset, with the partition that `ottla connect offsets` shows".to_owned())),
     }

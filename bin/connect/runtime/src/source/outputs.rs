@@ -58,6 +58,6 @@ fn gap(io: &Io, topic: &str, what: &str) -> String {
     format!("topic {topic} {what}, so records of the connector may be missing; {reset}; to go on as it is, {}", acceptance(io))
 }
 
-fn acceptance(io: &Io) -> String {
+pub(super) fn acceptance(io: &Io) -> String {
     format!("stop the connector and send its present offset with `ottla connect offsets {} --set FILE`", io.names().connector)
 }

@@ -2,12 +2,12 @@
 
 use super::batch::{Batch, Summary};
 use super::offsets::State;
-use super::outputs::Outputs;
+use super::outputs::{Outputs, acceptance};
 use crate::limits::BATCH_RECORDS_MAX;
 use crate::offset_store::OffsetStore;
 use crate::options::SourceJob;
 use crate::partitions::Topics;
-use crate::{Io, Mutant, Result, outage};
+use crate::{Error, Io, Mutant, Result, outage};
 use serde_json::json;
 use std::time::Duration;
 
@@ -27,7 +27,11 @@ const RELAPSE_TIME: Duration = Duration::from_secs(15 * 60);
 pub(crate) async fn run(io: &Io, job: &SourceJob, store: &mut OffsetStore, lasted: &mut Duration) -> Result<()> {
     let (probation, mut is_retry) = (PROBATION + std::mem::take(lasted) * 5 / 4, false);
     io.status(|status| is_retry = status.outage.is_some());
-    let State { position: stored, topic_ids } = State::read(store.take_over().await?)?;
+    let State { position: stored, topic_ids, offsets_topic_id: stored_id } = State::read(store.take_over().await?)?;
+    let own_id = store.topic_id().await?;
+    if stored_id.is_some() && stored_id != own_id {
+        return Err(restored_alone(io));
+    }
     let mut committed = stored.clone().unwrap_or_default();
     let mut source = job.connector.open(io, stored).await?;
     io.status(|status| status.is_open = true);
@@ -48,7 +52,8 @@ pub(crate) async fn run(io: &Io, job: &SourceJob, store: &mut OffsetStore, laste
             source.confirm().await?;
         }
         if summary.records > 0 || position != committed {
-            store.commit(&json!(State { position: Some(position.clone()), topic_ids: outputs.ids.clone() })).await?;
+            let (topic_ids, offsets_topic_id) = (outputs.ids.clone(), own_id.clone());
+            store.commit(&json!(State { position: Some(position.clone()), topic_ids, offsets_topic_id })).await?;
             committed = position;
             count(io, &summary);
         }
@@ -63,6 +68,15 @@ pub(crate) async fn run(io: &Io, job: &SourceJob, store: &mut OffsetStore, laste
             io.sleep((began + SMALL_BATCH_TIME).saturating_sub(io.now())).await?;
         }
     }
+}
+
+fn restored_alone(io: &Io) -> Error {
+    Error::Fatal(format!(
+        "the topic with the connector's position was restored alone, so records since the backup would come twice; to accept \
+         that, {}, or send a later one; `ottla connect reset {}` writes all again",
+        acceptance(io),
+        io.names().connector
+    ))
 }
 
 fn count(io: &Io, summary: &Summary) {

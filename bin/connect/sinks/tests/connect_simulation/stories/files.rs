@@ -2,6 +2,7 @@
 
 use super::{Story, TOPIC, tell};
 use crate::agenda::{MS, SECOND};
+use crate::cluster::OFFSETS_TOPIC;
 use crate::worker::{Definition, Worker};
 use ottla_connect_runtime::Access;
 use ottla_connect_runtime::limits::LINE_BYTES_MAX;
@@ -150,5 +151,24 @@ fn killed_workers_write_each_line_once_to_the_topic_and_at_least_once_to_the_fil
         story.wait().await;
         assert_eq!(story.words(TOPIC).await, lines.join(" "));
         assert_eq!(BTreeSet::from_iter(story.output().lines()), lines.iter().map(String::as_str).collect());
+    });
+}
+
+#[test]
+fn a_source_does_not_go_on_from_a_position_that_was_restored_alone() {
+    tell(&[SOURCE], async |story| {
+        story.append("in", b"a\n").await;
+        story.start().await;
+        story.cluster.back_up().await.unwrap();
+        story.append("in", b"b\n").await;
+        story.stop().await;
+        story.cluster.client().delete_topic_async(OFFSETS_TOPIC).await.unwrap();
+        story.cluster.command(&format!("backup restore --from backups --topic {OFFSETS_TOPIC}")).await.unwrap();
+        story.start().await;
+        story.assert_fails("would come twice");
+        story.alter(json!({"filename": "in"}), json!({"position": 4})).await.unwrap();
+        story.append("in", b"c\n").await;
+        story.start().await;
+        assert_eq!(story.words(TOPIC).await, "a b c");
     });
 }
