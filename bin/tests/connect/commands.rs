@@ -31,6 +31,8 @@ fn a_bad_record_stops_a_sink_then_becomes_a_dead_letter_and_is_replayed_once() {
     worker.append("broken.json", "{\n“name”: 1}");
     run(&worker, "validate strict.properties wrong.json", 1, "Did you mean file?");
     run(&worker, "create strict.properties broken.json", 1, "broken.json: this is not JSON");
+    worker.append("typo.json", &with(sink("lnes", "out"), "name=out").to_string());
+    run(&worker, "validate typo.json", 0, "lnes does not exist");
     run(&worker, "create strict.properties", 0, "Connector out runs.");
 
     broker.feed(&words("produce lines"), "1\nbad\n2\n");

@@ -110,6 +110,10 @@ impl Validation {
             if known.insert(topic.clone()) {
                 self.check_time()?;
                 check_topic(worker, user, &topic, operation_of(access))?;
+                if access == Access::Read && worker.node.own.topic(&topic).map_err(of_worker)?.is_none() {
+                    let warning = format!("The topic {topic} does not exist. The connector waits for it, so check its spelling.");
+                    self.report.warnings.push(Problem::new("topics", warning));
+                }
             }
         }
         Ok(())

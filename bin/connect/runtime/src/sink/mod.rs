@@ -8,6 +8,7 @@ mod compaction;
 mod dead_letter;
 mod delivery;
 mod inputs;
+mod notices;
 pub(crate) mod offsets;
 mod resume;
 pub(crate) mod task;

@@ -4,7 +4,7 @@ use super::checkpoint::{Place, REPLAY_KEY, State};
 use super::delivery::Delivery;
 use super::inputs::{Inputs, Round, find_topics};
 use super::resume::Resume;
-use super::{Keeping, compaction, dead_letter};
+use super::{Keeping, compaction, dead_letter, notices};
 use crate::offset_store::OffsetStore;
 use crate::options::{DeadLetters, SinkJob};
 use crate::partitions::{Topics, high_watermark, scan};
@@ -77,6 +77,7 @@ async fn replay(delivery: &mut Delivery<'_>, letters: &DeadLetters) -> Result<()
 
 async fn follow(delivery: &mut Delivery<'_>) -> Result<()> {
     let (io, job, topics) = (delivery.io, delivery.job, delivery.topics);
+    let lost_topic = notices::lost_topic(delivery)?;
     let (mut inputs, mut refreshed) = (Inputs::new(topics, &delivery.position, io.now_ms()), io.now());
     loop {
         if job.connector.deletes_by_key() {
@@ -97,7 +98,7 @@ async fn follow(delivery: &mut Delivery<'_>) -> Result<()> {
             delivery.deliver(round).await?;
         }
         io.status(|status| status.lag = inputs.lag().or(status.lag));
-        match inputs.outage() {
+        match inputs.outage().or_else(|| lost_topic.clone()) {
             Some(cause) => outage::note(io, &cause),
             None if has_records || inputs.lag() == Some(0) => outage::end(io),
             None => {}

@@ -119,6 +119,8 @@ fn a_sink_finds_new_topics_and_partitions_unless_offsets_are_versions() {
         story.assert_warns("no longer order");
         story.cluster.client().delete_topic_async("linen").await.unwrap();
         story.produce("d").await;
+        story.wait().await;
+        story.assert_warns("topic linen is deleted");
         story.start_with("versions=true").await;
         story.cluster.client().create_partitions_async(TOPIC, 3, None).await.unwrap();
         story.produce_to(TOPIC, 2, "e").await;
@@ -135,6 +137,9 @@ fn a_restored_topic_goes_on_and_one_that_was_created_again_is_an_error() {
         story.cluster.back_up().await.unwrap();
         story.stop().await;
         story.cluster.client().delete_topic_async(TOPIC).await.unwrap();
+        story.start().await;
+        story.assert_waits("topic lines no longer exists");
+        story.stop().await;
         story.cluster.command("backup restore --from backups --topic lines").await.unwrap();
         story.start().await;
         story.produce("c").await;
