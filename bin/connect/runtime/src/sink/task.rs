@@ -39,6 +39,7 @@ pub(crate) async fn run(io: &Io, job: &SinkJob, store: &mut OffsetStore) -> Resu
         position.places.insert(REPLAY_KEY.to_owned(), place);
     }
     let mut delivery = Delivery { io, job, topics, store, sink, pipeline: job.pipeline.clone(), state, position, in_target };
+    notices::check_group(&mut delivery).await?;
     delivery.begin().await?;
     let missing = job.topics.iter().find(|topic| !topics.contains_key(topic.as_str()));
     let activity = missing.map(|topic| format!("waits for topic {topic}, which does not exist"));
@@ -109,6 +110,9 @@ async fn follow(delivery: &mut Delivery<'_>) -> Result<()> {
             }
             if job.connector.keeping() != Keeping::Nowhere && delivery.sink.checkpoint().await? != delivery.in_target {
                 return Err(Error::Outage("the connector's offsets in the target have changed".to_owned()));
+            }
+            if !has_records {
+                notices::check_group(delivery).await?;
             }
             refreshed = io.now();
         }

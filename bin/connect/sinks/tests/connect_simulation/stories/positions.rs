@@ -228,3 +228,26 @@ fn only_a_topic_that_is_created_again_gets_another_incarnation() {
         assert_eq!(target(), "a a b b");
     });
 }
+
+#[test]
+fn a_reset_of_the_group_gets_a_warning() {
+    for is_stopped in [false, true] {
+        tell(&[SINK], async |story| {
+            story.produce("a").await;
+            story.start().await;
+            story.produce("b").await;
+            assert!(story.status().warnings.is_empty());
+            if is_stopped {
+                story.stop().await;
+            }
+            let offsets = [(TopicPartition::new(&TOPIC.into(), 0), Committed::at(0))].into();
+            story.cluster.client().commit_async("connect-it", Committer::OUTSIDE, &offsets).await.unwrap();
+            if is_stopped {
+                story.start().await;
+            }
+            story.wait().await;
+            story.assert_warns("`ottla connect reset it`");
+            assert_eq!(target(), "a b");
+        });
+    }
+}
