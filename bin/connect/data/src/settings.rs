@@ -110,6 +110,11 @@ impl Settings {
         self.config.get(&self.full_name(name)).is_some_and(|value| !value.trim().is_empty())
     }
 
+    /// Whether it is set to this word, in any case. That does not make it known.
+    pub(crate) fn is(&self, name: &str, word: &str) -> bool {
+        self.config.get(&self.full_name(name)).is_some_and(|value| value.trim().eq_ignore_ascii_case(word))
+    }
+
     /// The names of all given settings. That does not make them known.
     #[must_use]
     pub fn names(&self) -> Vec<String> {

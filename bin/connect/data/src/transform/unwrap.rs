@@ -35,6 +35,19 @@ struct Addition {
     name: String,
 }
 
+/// Names the mode that has replaced two settings of Debezium 2. By default, they dropped both deletes and tombstones.
+fn refuse_old_modes(settings: &mut Settings) {
+    let keeps_tombstones = settings.is("drop.tombstones", "false");
+    let mode = match (settings.is("delete.handling.mode", "rewrite"), keeps_tombstones) {
+        (true, true) => "rewrite-with-tombstone",
+        (true, false) => "rewrite",
+        (false, false) if !settings.is("delete.handling.mode", "none") => "drop",
+        (false, _) => "tombstone",
+    };
+    let remedy = format!("Replace drop.tombstones and delete.handling.mode with delete.tombstone.handling.mode={mode}.");
+    settings.unsupported(&["drop.tombstones", "delete.handling.mode"], &remedy);
+}
+
 impl Unwrap {
     pub fn read(settings: &mut Settings) -> Unwrap {
         let modes = [
@@ -45,8 +58,7 @@ impl Unwrap {
             ("delete-to-tombstone", (Deletes::Tombstone, false)),
         ];
         let (deletes, keeps_tombstones) = settings.choice("delete.tombstone.handling.mode", &modes);
-        let remedy = "Debezium has replaced it with delete.tombstone.handling.mode, whose default keeps tombstones.";
-        settings.unsupported(&["drop.tombstones", "delete.handling.mode"], remedy);
+        refuse_old_modes(settings);
         settings.unsupported(&["drop.fields.*"], "Drop fields with ReplaceField.");
         Unwrap {
             deletes,

@@ -25,6 +25,11 @@ fn a_wrong_setting_gets_one_problem_with_its_remedy() {
         ("value.converter=hunter2 value.converter.its.own=1", "value.converter", "Apache's workers"),
         ("value.converter=AvroConverter", "value.converter.schema.registry.url", "http://localhost:8081"),
         (&AVRO.replace("//", "//me:hunter2@"), "value.converter.schema.registry.url", "basic.auth.user.info"),
+        (
+            "transforms=a transforms.a.type=ExtractNewRecordState transforms.a.drop.tombstones=false",
+            "transforms.a.drop.tombstones",
+            "mode=tombstone.",
+        ),
         ("transforms=a", "transforms.a.type", "missing"),
         ("transforms.a.type=Filter", "transforms.a.type", "to the list"),
         ("transforms=a,a transforms.a.type=Filter", "transforms", "once"),
