@@ -33,6 +33,10 @@ fn a_bad_record_stops_a_sink_then_becomes_a_dead_letter_and_is_replayed_once() {
     run(&worker, "create strict.properties broken.json", 1, "broken.json: this is not JSON");
     worker.append("typo.json", &with(sink("lnes", "out"), "name=out").to_string());
     run(&worker, "validate typo.json", 0, "lnes does not exist");
+    worker.append("jdbc", "name=a\nconnector.class=io.confluent.connect.jdbc.JdbcSinkConnector");
+    for command in ["validate jdbc", "create jdbc"] {
+        run(&worker, command, 1, "Did you mean io.debezium.connector.jdbc.JdbcSinkConnector?");
+    }
     run(&worker, "create strict.properties", 0, "Connector out runs.");
 
     broker.feed(&words("produce lines"), "1\nbad\n2\n");

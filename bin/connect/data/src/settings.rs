@@ -196,7 +196,7 @@ impl Settings {
         let given = self.optional(name)?;
         let found = classes.iter().position(|class| *class == given || class.rsplit('.').next() == Some(&given));
         if found.is_none() {
-            let remedy = match most_similar(&given, &mut classes.iter().copied()) {
+            let remedy = match similar_class(&given, classes) {
                 _ if classes.iter().any(|class| class.ends_with(&format!("{given}$Key"))) => {
                     "Add $Key or $Value to it.".to_owned()
                 }
@@ -298,6 +298,21 @@ fn alternatives(words: &[&str]) -> String {
         [others @ .., last] if !others.is_empty() => format!("{} or {last}", others.join(", ")),
         _ => words.concat(),
     }
+}
+
+/// The class that `given` probably stands for. Packages don't count: a long one makes all of its classes look alike.
+#[must_use]
+pub fn similar_class<'a>(given: &str, classes: &[&'a str]) -> Option<&'a str> {
+    let name = most_similar(simple_name(given), &mut classes.iter().copied().map(simple_name))?;
+    let mut found = classes.iter().copied().filter(|class| simple_name(class) == name);
+    let first = found.clone().next();
+    found.find(|class| class.ends_with("$Key") == given.ends_with("$Key")).or(first)
+}
+
+/// Without the endings that many classes share.
+fn simple_name(class: &str) -> &str {
+    let name = class.rsplit('.').next().unwrap_or(class);
+    name.split('$').next().unwrap_or(name).trim_end_matches("Connector").trim_end_matches("Converter")
 }
 
 /// The name that `given` is probably a misspelling of.

@@ -5,7 +5,7 @@ use super::{Call, Reply, body, ok};
 use crate::loaded::{CLASS, CLASSES, class_of};
 use crate::secrets;
 use crate::validation::Validation;
-use ottla_connect_data::settings::Definition;
+use ottla_connect_data::settings::{Definition, similar_class};
 use ottla_connect_data::{CONVERTER_CLASSES, Config, PREDICATE_CLASSES, Problem, Report, TRANSFORM_CLASSES};
 use ottla_connect_runtime::{Class, Connector};
 use ottla_service::error::{Code, Error};
@@ -53,11 +53,12 @@ pub fn validate(call: &Call) -> Reply {
 
 fn class(call: &Call, code: Code) -> Result<Class, Error> {
     Class::find(CLASSES, &call.name).ok_or_else(|| {
-        let known = Vec::from_iter(CLASSES.iter().map(|class| class.name)).join(", ");
-        code.error(format!(
-            "The class {:?} is not built in. Choose one of {known}. For other classes, run Apache's workers.",
-            call.name
-        ))
+        let known = Vec::from_iter(CLASSES.iter().map(|class| class.name));
+        let remedy = match similar_class(&call.name, &known) {
+            Some(class) => format!("Did you mean {class}?"),
+            None => format!("Choose one of {}.", known.join(", ")),
+        };
+        code.error(format!("The class {:?} is not built in. {remedy} For other classes, run Apache's workers.", call.name))
     })
 }
 
