@@ -52,6 +52,10 @@ pub trait Host {
     /// Makes one HTTP call, without redirects. Any status is an answer.
     fn http<'a>(&'a self, request: &'a HttpRequest<'a>) -> Work<'a, HttpResponse>;
 
+    /// Where the worker looks for this file, for a message.
+    fn full_path(&self, path: &str) -> String {
+        path.to_owned()
+    }
     /// Fails unless the worker's own settings let connectors use this file. The next two methods check the same.
     fn check_file(&self, path: &str, access: Access) -> Result<()>;
     /// Up to `bytes_max` bytes of a regular file from `offset` on; fewer only at its end. `None` if it does not exist.

@@ -60,7 +60,10 @@ impl SourceConnector for FileSource {
             findings.topics.insert(self.topic.to_string());
             match self.read(io, 0, 2).await {
                 Ok(Some(_)) => {}
-                Ok(None) => findings.warn(FILE, "This file does not exist on the worker. The connector waits for it."),
+                Ok(None) => {
+                    let path = io.full_path(&self.path);
+                    findings.warn(FILE, format!("The file {path} does not exist on the worker. The connector waits for it."));
+                }
                 Err(error) => findings.problem(FILE, error.to_string()),
             }
             Ok(())
@@ -101,7 +104,7 @@ impl Follower {
         let (path, position) = (&self.file.path, self.at.position);
         let known = usize::try_from(position).map_or(CHECKED_BYTES, |position| position.min(CHECKED_BYTES));
         let part = self.file.read(&self.io, position - known as u64, known + LINE_BYTES_MAX + 1).await?;
-        let part = part.ok_or_else(|| Error::Outage(format!("file {path} does not exist")))?;
+        let part = part.ok_or_else(|| Error::Outage(format!("file {} does not exist", self.io.full_path(path))))?;
         if part.bytes.get(..known).is_none_or(|before| self.at.checksum.is_some_and(|stored| stored != checksum(before))) {
             return Err(Error::Fatal(format!(
                 "file {path} was cut or replaced after the connector had read {position} bytes, so lines may be missing; \

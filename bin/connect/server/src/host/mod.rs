@@ -213,6 +213,10 @@ impl Host for TaskHost {
         Box::pin(async move { self.ask_registry(request)?.map_or_else(|| self.call(request), Ok) })
     }
 
+    fn full_path(&self, path: &str) -> String {
+        self.worker.settings.files.admit(path).map_or_else(|_| path.to_owned(), |real| real.display().to_string())
+    }
+
     fn check_file(&self, path: &str, access: Access) -> Result<()> {
         self.worker.settings.files.check(path, access)
     }
