@@ -21,7 +21,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 const STORED_SECRET: &str = "Each user who may read the workers' command topic can read this value, also with an ACL on all topics. \
-    To keep it out, use a placeholder such as ${env:NAME} or ${file:PATH:KEY}.";
+    To keep it out, set the worker's config.providers, and use a placeholder such as ${env:NAME} or ${file:PATH:KEY}.";
 
 pub struct Validation {
     pub definition: Definition,
