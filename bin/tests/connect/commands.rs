@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 /// Checks the exit code and a part of what the command prints. Returns its standard output.
 #[track_caller]
 pub(super) fn run(worker: &Worker, command: &str, code: i32, part: &str) -> String {
-    let server = format!("http://{}", worker.api.0.address);
-    let output = ottla().args(["connect", "--server", &server]).args(words(command)).current_dir(&worker.files).output();
+    let server = &worker.api.0.address;
+    let output = ottla().args(["connect", "--server", server]).args(words(command)).current_dir(&worker.files).output();
     let output = output.expect("it was built");
     let [printed, said] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).expect("text"));
     assert!(output.status.code() == Some(code) && format!("{printed}{said}").contains(part), "{printed}{said}");

@@ -17,7 +17,8 @@ const PATIENCE: Duration = Duration::from_secs(180);
 #[derive(Debug, Default, PartialEq, clap::Args)]
 #[command(next_help_heading = "Options to reach a worker")]
 pub struct WorkerOptions {
-    /// The address of a worker. Without this option, the command uses the environment variable OTTLA_CONNECT_SERVER. The default
+    /// The address of a worker, as a URL or HOST:PORT.
+    /// Without this option, the command uses the environment variable OTTLA_CONNECT_SERVER. The default
     /// is port 8087 of this machine if `ottla dev` listens there, and else port 8083.
     #[arg(long, global = true, value_name = "URL")]
     server: Option<String>,
@@ -42,6 +43,7 @@ impl WorkerOptions {
         let file = path.map(|path| ClientFile::read(&path)).transpose().map_err(Failed)?.unwrap_or_default();
         let local = || format!("http://{}", if TcpStream::connect(DEV_ADDRESS).is_ok() { DEV_ADDRESS } else { USUAL_ADDRESS });
         let url = self.server.clone().or_else(|| variable("OTTLA_CONNECT_SERVER")).unwrap_or_else(local);
+        let url = if url.contains("://") { url } else { format!("http://{url}") };
         let client = ConnectClient::new(&url, &|name| file.get(name).map(str::to_owned)).map_err(Failed)?;
         match (&self.user, self.password.clone().or_else(|| variable("OTTLA_CONNECT_PASSWORD"))) {
             (Some(user), Some(password)) => Ok(Worker(client.with_login(user, &password))),
