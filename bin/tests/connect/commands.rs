@@ -37,6 +37,10 @@ fn a_bad_record_stops_a_sink_then_becomes_a_dead_letter_and_is_replayed_once() {
     for command in ["validate jdbc", "create jdbc"] {
         run(&worker, command, 1, "Did you mean io.debezium.connector.jdbc.JdbcSinkConnector?");
     }
+    for (file, text, cause) in [("a", "\n", "is empty"), ("b", "```json\n{}\n```", "code fence")] {
+        worker.append(file, text);
+        run(&worker, &format!("create {file}"), 1, cause);
+    }
     run(&worker, "create strict.properties", 0, "Connector out runs.");
 
     broker.feed(&words("produce lines"), "1\nbad\n2\n");

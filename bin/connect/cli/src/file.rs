@@ -61,6 +61,12 @@ fn parse_properties(text: &str) -> Result<Value, String> {
 }
 
 fn parse(text: &str) -> Result<ConnectorFile, String> {
+    if text.trim().is_empty() {
+        return Err("this is empty. Write a connector's settings as JSON or properties".to_owned());
+    }
+    if text.lines().any(|line| line.trim_start().starts_with("```")) {
+        return Err("this has a code fence of Markdown. Remove the lines that begin with ```".to_owned());
+    }
     let is_json = text.trim_start().starts_with(['{', '[', '/']);
     let given = if is_json { parse_json(text)? } else { parse_properties(text)? };
     let mut request = if given["config"].is_object() { given } else { json!({ "config": given }) };
