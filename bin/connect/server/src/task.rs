@@ -25,7 +25,7 @@ const MEASURE_EVERY: Duration = Duration::from_secs(10);
 
 /// What the tasks of one connector hand on to each other.
 #[derive(Default)]
-pub struct Slot {
+pub struct Handover {
     /// Held by the task that moves records.
     turn: Mutex<()>,
     pub report: Arc<Mutex<Report>>,
@@ -48,11 +48,11 @@ pub struct Task {
     stored: Stored,
     writer: Arc<CommandWriter>,
     log: Logger,
-    pub slot: Arc<Slot>,
+    pub handover: Arc<Handover>,
     pub stop: Flag,
 }
 
-impl Slot {
+impl Handover {
     pub fn is_idle(&self) -> bool {
         !matches!(self.turn.try_lock(), Err(TryLockError::WouldBlock))
     }
@@ -95,10 +95,10 @@ impl Report {
 }
 
 impl Task {
-    pub fn start(worker: &Arc<Worker>, stored: &Stored, writer: &Arc<CommandWriter>, slot: Arc<Slot>) -> Task {
+    pub fn start(worker: &Arc<Worker>, stored: &Stored, writer: &Arc<CommandWriter>, handover: Arc<Handover>) -> Task {
         let log = worker.node.log.new(o!("connector" => stored.definition.name.clone()));
         let task =
-            Task { worker: worker.clone(), stored: stored.clone(), writer: writer.clone(), log, slot, stop: Flag::default() };
+            Task { worker: worker.clone(), stored: stored.clone(), writer: writer.clone(), log, handover, stop: Flag::default() };
         task.spawn();
         task
     }
@@ -117,7 +117,7 @@ impl Task {
 
     fn spawn(&self) -> Sender<()> {
         let (task, (hold, held)) = (self.clone(), channel());
-        let mut report = lock(&self.slot.report);
+        let mut report = lock(&self.handover.report);
         let started = CONNECT.spawn("task", move || task.live(&held));
         report.failure = started.err().map(|error| format!("the task's thread can't start: {error}"));
         (report.status.is_open, report.status.outage) = (false, None);
@@ -127,7 +127,7 @@ impl Task {
     fn live(&self, held: &Receiver<()>) {
         let _ = held.recv();
         if self.stored.target == Target::Running {
-            let _turn = lock(&self.slot.turn);
+            let _turn = lock(&self.handover.turn);
             self.run();
         }
         let mut pause = RESTART_PAUSE;
@@ -141,7 +141,7 @@ impl Task {
         while !self.stop.is_set() && self.writer.is_current() {
             let bug = |_| Error::Fatal(ottla_service::error::Error::bug().message);
             let end = catch_unwind(AssertUnwindSafe(|| self.attempt())).unwrap_or_else(bug);
-            let mut report = lock(&self.slot.report);
+            let mut report = lock(&self.handover.report);
             let reason = report.scrubber.scrub(&end.to_string());
             report.status.is_open = false;
             match end {
@@ -168,14 +168,14 @@ impl Task {
         let definition = &self.stored.definition;
         let loaded = Loaded::new(&self.worker.settings, &definition.config);
         {
-            let mut report = lock(&self.slot.report);
+            let mut report = lock(&self.handover.report);
             // The new scrubber may not know the secrets in older texts.
             report.status.warnings.clear();
             let outage = report.status.outage.take();
             report.status.outage = outage.map(|outage| Outage { cause: report.scrubber.scrub(&outage.cause), ..outage });
             report.scrubber = loaded.scrubber.clone();
         }
-        let host = TaskHost::new(&self.worker, definition, Leash::until(&self.stop), self.slot.report.clone());
+        let host = TaskHost::new(&self.worker, definition, Leash::until(&self.stop), self.handover.report.clone());
         match loaded.connector().and_then(|connector| host.prepare().map(|()| connector)) {
             Ok(connector) => {
                 info!(self.log, "the task starts");
@@ -191,7 +191,7 @@ impl Task {
         let report = Arc::new(Mutex::new(Report { scrubber: loaded.scrubber.clone(), ..Report::default() }));
         let host = TaskHost::new(&self.worker, &self.stored.definition, Leash::until(&self.stop), report.clone());
         if host.prepare().is_ok() && at_once(connector.measure(&host.into_io())).is_ok() && !self.stop.is_set() {
-            let (measured, status) = (&lock(&report).status, &mut lock(&self.slot.report).status);
+            let (measured, status) = (&lock(&report).status, &mut lock(&self.handover.report).status);
             (status.lag, status.retained_bytes, status.lag_bytes) = (measured.lag, measured.retained_bytes, measured.lag_bytes);
         }
     }

@@ -4,7 +4,7 @@
 
 use crate::limits::{WORKER_GRACE_MAX, WORKER_JOB_MAX};
 use crate::metastore::{Metastore, Stored, Target};
-use crate::task::{Report, Slot, Task};
+use crate::task::{Handover, Report, Task};
 use crate::worker::Worker;
 use ottla_service::commands::CommandWriter;
 use ottla_service::error::{Code, Error};
@@ -28,22 +28,22 @@ impl Tasks {
                 task.stop.set();
             }
         }
-        all.retain(|name, task| metastore.connectors.contains_key(name) || Arc::strong_count(&task.slot) > 1);
+        all.retain(|name, task| metastore.connectors.contains_key(name) || Arc::strong_count(&task.handover) > 1);
         let Some(writer) = writer else { return };
         for (name, stored) in &metastore.connectors {
             if all.get(name).is_none_or(|task| task.stop.is_set()) {
-                let slot = all.remove(name).map(|task| task.slot).unwrap_or_default();
-                all.insert(name.clone(), Task::start(worker, stored, writer, slot));
+                let handover = all.remove(name).map(|task| task.handover).unwrap_or_default();
+                all.insert(name.clone(), Task::start(worker, stored, writer, handover));
             }
         }
     }
 
-    pub fn slot(&self, name: &str) -> Option<Arc<Slot>> {
-        lock(&self.all).get(name).map(|task| task.slot.clone())
+    pub fn handover(&self, name: &str) -> Option<Arc<Handover>> {
+        lock(&self.all).get(name).map(|task| task.handover.clone())
     }
 
     pub fn report(&self, name: &str) -> Report {
-        self.slot(name).map(|slot| lock(&slot.report).clone()).unwrap_or_default()
+        self.handover(name).map(|handover| lock(&handover.report).clone()).unwrap_or_default()
     }
 
     /// The topics that a connector has read or written, also those that the command topic does not have yet.
@@ -53,18 +53,18 @@ impl Tasks {
 
     /// Ends a connector's task, runs `job` while there is none, and starts a new one.
     pub fn interrupt<T>(&self, name: &str, job: impl FnOnce() -> Result<T, Error>) -> Result<T, Error> {
-        let (slot, resumed) = match lock(&self.all).get_mut(name).filter(|task| !task.stop.is_set()) {
-            Some(task) => (task.slot.clone(), task.replace()),
+        let (handover, resumed) = match lock(&self.all).get_mut(name).filter(|task| !task.stop.is_set()) {
+            Some(task) => (task.handover.clone(), task.replace()),
             None => return Err(Code::NotReady.error("This worker is no longer active.")),
         };
-        let outcome = await_end(name, &slot).and_then(|()| job());
+        let outcome = await_end(name, &handover).and_then(|()| job());
         drop(resumed);
         outcome
     }
 
     /// Waits until a connector that must not run has finished its batch.
     pub fn settle(&self, name: &str, target: Target) -> Result<(), Error> {
-        self.slot(name).filter(|_| target != Target::Running).map_or(Ok(()), |slot| await_end(name, &slot))
+        self.handover(name).filter(|_| target != Target::Running).map_or(Ok(()), |handover| await_end(name, &handover))
     }
 
     pub fn stop_all(&self) {
@@ -75,12 +75,12 @@ impl Tasks {
     pub fn close(&self) {
         self.closed.set();
         self.stop_all();
-        let _ = poll_until::<()>(2 * WORKER_GRACE_MAX, || Ok(lock(&self.all).values().all(|task| task.slot.is_idle())));
+        let _ = poll_until::<()>(2 * WORKER_GRACE_MAX, || Ok(lock(&self.all).values().all(|task| task.handover.is_idle())));
     }
 }
 
-fn await_end(name: &str, slot: &Slot) -> Result<(), Error> {
-    if poll_until::<Error>(WORKER_JOB_MAX, || Ok(slot.is_idle()))? {
+fn await_end(name: &str, handover: &Handover) -> Result<(), Error> {
+    if poll_until::<Error>(WORKER_JOB_MAX, || Ok(handover.is_idle()))? {
         return Ok(());
     }
     Err(Code::Conflict.error(format!("The task of connector {name} has not ended yet. Look at its status, and try again.")))

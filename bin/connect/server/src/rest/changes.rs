@@ -160,7 +160,7 @@ pub fn delete(call: &Call) -> Reply {
         warn!(worker.node.log, "{}", printable(&notice); "connector" => name);
     }
     worker.tasks.settle(name, Target::Stopped)?;
-    worker.tasks.slot(name).into_iter().for_each(|slot| *lock(&slot.report) = Report::default());
+    worker.tasks.handover(name).into_iter().for_each(|handover| *lock(&handover.report) = Report::default());
     empty(StatusCode::NO_CONTENT)
 }
 
@@ -193,7 +193,7 @@ pub fn reset_topics(call: &Call) -> Reply {
     if !change.stored.has_worked && !call.worker.tasks.used_topics(&change.stored).is_empty() {
         call.worker.node.commit(&change.writer, &Entry::Used { name: call.name.clone(), topics: [].into() })?;
     }
-    call.worker.tasks.slot(&call.name).into_iter().for_each(|slot| lock(&slot.report).status.topics.clear());
+    call.worker.tasks.handover(&call.name).into_iter().for_each(|handover| lock(&handover.report).status.topics.clear());
     call.worker.node.commit(&change.writer, &Entry::Unused { name: call.name.clone() })?;
     empty(StatusCode::ACCEPTED)
 }
