@@ -78,7 +78,7 @@ impl Worker {
 
     /// The topic with a connector's position. As in Connect, the position outlives the connector.
     pub fn offsets_topic(&self, connector: &str) -> topics::Definition {
-        topics::define(&self.settings.names(connector).offsets_topic, 1, self.settings.offset_replicas, &OFFSETS_CONFIGS[..])
+        topics::define(&self.settings.names(connector).offsets_topic, 1, self.settings.offset_replicas, OFFSETS_CONFIGS)
     }
 }
 

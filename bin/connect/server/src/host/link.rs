@@ -33,6 +33,9 @@ trait Wire: Read + Write {}
 
 impl<T: Read + Write> Wire for T {}
 
+/// One read or write, which gets the socket's buffer.
+type Transfer<'a> = dyn FnMut(&mut dyn Wire, &mut [u8]) -> io::Result<usize> + 'a;
+
 impl Socket {
     pub fn open(worker: &Arc<Worker>, leash: &Rc<Leash>, host: &str, port: u16, patience: Duration) -> Result<Socket> {
         let host = host.trim_matches(['[', ']']).to_owned();
@@ -44,11 +47,7 @@ impl Socket {
     }
 
     /// Repeats a call until it has a result. `None` if the time is up before.
-    fn persist(
-        &mut self,
-        time: Duration,
-        call: &mut dyn FnMut(&mut dyn Wire, &mut [u8]) -> io::Result<usize>,
-    ) -> Result<Option<usize>> {
+    fn persist(&mut self, time: Duration, call: &mut Transfer<'_>) -> Result<Option<usize>> {
         let (start, mut left) = (Instant::now(), time);
         loop {
             self.leash.check(&self.peer)?;
