@@ -180,6 +180,21 @@ def replaced_table(case: Case) -> None:
     case.wait_status("warnings", "public.t is now public.t2")
 
 
+def arriving_tables(case: Case) -> None:
+    """Rows come and go in a new partition. Only a table with rows that the stream lacks gets a copy."""
+    settings = {"publication.autocreate.mode": "all_tables", "status.update.interval.ms": "60000"}
+    case.run("CREATE TABLE t (id int PRIMARY KEY) PARTITION BY LIST (id); CREATE TABLE t1 PARTITION OF t FOR VALUES IN (1)", settings)
+    case.sql("CREATE TABLE t2 PARTITION OF t FOR VALUES IN (2, 3); INSERT INTO t VALUES (2), (3); DELETE FROM t WHERE id = 2")
+    case.catch_up()
+    case.stop()
+    case.run("""CREATE TABLE t3 PARTITION OF t DEFAULT; INSERT INTO t VALUES (4), (5); DELETE FROM t WHERE id = 4;
+        CREATE TABLE away (id int PRIMARY KEY); INSERT INTO away VALUES (1); ALTER TABLE away RENAME TO t4;
+        INSERT INTO t4 VALUES (2); DELETE FROM t4 WHERE id = 2""", settings)
+    case.expect_changes("c2 c3 d2 -2", "t2")
+    case.expect_changes("c4 c5 d4 -4", "t3")
+    case.expect_changes("c2 d2 -2 r1", "t4")
+
+
 def partitions(case: Case) -> None:
     case.sql("""CREATE TABLE t (id int PRIMARY KEY) PARTITION BY RANGE (id); CREATE TABLE low PARTITION OF t FOR VALUES FROM (0) TO (5);
         CREATE TABLE high PARTITION OF t DEFAULT; INSERT INTO t VALUES (1), (7);
@@ -268,4 +283,4 @@ def filters(case: Case) -> None:
 
 CHECKS = [large_values, newer_catalog, changed_key, partitioner, odd_values, bad_value, copy_resumes, copy_without_key, odd_keys,
           open_writer, rewritten_table, added_tables, silent_alter, renamed_table, replaced_table, partitions, partition_identity,
-          partition_gaps, unlogged_spell, stale_targets, filters]
+          partition_gaps, unlogged_spell, stale_targets, arriving_tables, filters]

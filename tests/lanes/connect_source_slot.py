@@ -241,7 +241,7 @@ def unseen_commit(case: Case) -> None:
         case.wait_status("problem", "synchronous_standby_names")
         case.sql("SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'")
         commit.result()
-        case.expect_changes("r7", "t2")
+        case.expect_changes("c7", "t2")
 
 
 def takeover(case: Case) -> None:
@@ -249,7 +249,7 @@ def takeover(case: Case) -> None:
     case.run(TABLE + f"""INSERT INTO t VALUES (1); CREATE PUBLICATION {case.name} FOR ALL TABLES;
         SELECT pg_create_logical_replication_slot('{case.name}', 'pgoutput'); INSERT INTO t VALUES (2)""", {"snapshot.mode": "no_data"})
     case.sql("BEGIN; CREATE TABLE t2 (id int PRIMARY KEY); INSERT INTO t2 VALUES (7); INSERT INTO t VALUES (3); COMMIT")
-    case.expect_changes("r7", "t2")
+    case.expect_changes("c7", "t2")
     case.expect_changes("c2 c3")
     with Worker(case.cluster, group=case.name) as stranger:
         contains(stranger.request("PUT", "/connectors/stranger/config", case.settings()), "400", "reads the slot")

@@ -11,6 +11,7 @@
 //!
 //! PostgreSQL hears only of committed positions. So a slot beyond the position means that changes are gone.
 
+mod arrivals;
 mod catalog;
 mod check;
 mod copy;

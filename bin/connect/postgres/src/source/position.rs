@@ -6,6 +6,8 @@ use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
 
 const VERSION: u32 = 1;
+/// A position remembers so many tables that it does not read.
+const REMEMBERED: usize = 1000;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -31,6 +33,40 @@ pub(super) struct Position {
     pub selection: Option<String>,
     /// The tables whose changes are written, by their oids.
     pub tables: BTreeMap<u32, Progress>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub missed: Option<Missed>,
+}
+
+/// The oids of the tables that are older than the settings, or of which the stream has dropped a change.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Missed {
+    up_to: u32,
+    above: BTreeSet<u32>,
+}
+
+impl Missed {
+    pub fn up_to(oid: u32) -> Missed {
+        Missed { up_to: oid, above: BTreeSet::new() }
+    }
+
+    pub fn contains(&self, oid: u32) -> bool {
+        oid <= self.up_to || self.above.contains(&oid)
+    }
+
+    pub fn insert(&mut self, oid: u32) {
+        if oid > self.up_to && self.above.insert(oid) && self.above.len() > REMEMBERED {
+            self.up_to = self.above.pop_first().unwrap_or(oid);
+        }
+    }
+}
+
+/// Of a table that was already published when it appeared. No copy replaces its changes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Arrival {
+    Seen,
+    /// Its topic has one of its changes.
+    Streamed,
 }
 
 /// Tells an old disk from the one that was copied, while no streamed transaction does.
@@ -101,6 +137,8 @@ pub(super) struct Progress {
     pub partitions: Option<BTreeMap<u32, Partition>>,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub doubts: BTreeSet<Doubt>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub arrival: Option<Arrival>,
 }
 
 /// The place of a copy.
@@ -122,7 +160,17 @@ impl Progress {
 
     /// Whether its copy has, or will have, the changes of this commit.
     pub fn copy_covers(&self, commit: Lsn) -> bool {
-        self.copy.is_some() || commit < self.since
+        self.arrival.is_none() && (self.copy.is_some() || commit < self.since)
+    }
+
+    /// Whether its topic may have some of its rows.
+    pub fn has_records(&self) -> bool {
+        !self.awaits_copy() || self.arrival == Some(Arrival::Streamed)
+    }
+
+    /// Whether its copy can run when the stream is at `lsn`.
+    pub fn is_due(&self, lsn: Lsn) -> bool {
+        self.until.is_none() && self.copy.as_ref().is_some_and(|copy| copy.due <= lsn)
     }
 }
 
@@ -175,11 +223,14 @@ impl Position {
 
     /// The next table whose copy is due.
     pub fn next_copy(&mut self) -> Option<(&u32, &mut Progress)> {
-        self.tables.iter_mut().find(|(_, table)| table.copy.as_ref().is_some_and(|copy| copy.due <= self.lsn))
+        self.tables.iter_mut().find(|(_, table)| table.is_due(self.lsn))
     }
 
     /// Passes the log that all copies already have. A slot that is older than its publication can't decode that log.
     pub fn pass_copied_log(&mut self) {
+        if self.tables.values().any(|table| table.arrival.is_some()) {
+            return;
+        }
         let copied = self.tables.values().filter(|table| table.copy.is_none());
         if let Some(since) = copied.map(|table| table.since).min().filter(|since| *since > self.lsn) {
             self.begin_at(since);

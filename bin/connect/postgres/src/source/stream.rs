@@ -7,8 +7,8 @@ use super::events::{Events, Origin};
 use super::layout::Layout;
 use super::lsn::Lsn;
 use super::pgoutput::{self, Change, Frame, Message, Relation};
-use super::position::{Doubt, Position, Transaction};
-use super::{Database, READ_TIME, catalog, slot, tables};
+use super::position::{Arrival, Doubt, Position, Transaction};
+use super::{Database, READ_TIME, arrivals, catalog, slot, tables};
 use crate::limits::{RELATIONS_MAX, STREAM_PATIENCE};
 use crate::session::{Part, malformed};
 use crate::{ServerError, Session, quote_identifier};
@@ -200,16 +200,15 @@ impl Stream {
         let (id, mut layout) = (&relation.id, None);
         if database.options.chooses(&id.schema, &id.name)? {
             let definition = catalog::definition_after(database, id.oid, &relation.columns, self.open()?.xid).await?;
-            let known = position.tables.get(&id.oid);
-            // A new table gets a copy, which has this change. One that is already dropped again can't get one.
-            if known.is_some() || definition.attributes.is_empty() {
-                let mut key = known.map(|known| known.key.clone()).unwrap_or_default();
-                let made = layout.insert(Layout::of_stream(database, &relation, &definition, &mut key).await?);
-                follow_key(database, position, &relation, key, self.open()?.transaction.commit)?;
-                made.warnings.iter().for_each(|warning| database.io.warn(warning));
-                if self.tables.get(&id.oid).is_none_or(|old| old.relation != relation) {
-                    database.io.info(&format!("the table {id} has the columns {}", made.summary));
-                }
+            if !position.tables.contains_key(&id.oid) {
+                arrivals::admit(database, position, id).await?;
+            }
+            let mut key = position.tables.get(&id.oid).map(|known| known.key.clone()).unwrap_or_default();
+            let made = layout.insert(Layout::of_stream(database, &relation, &definition, &mut key).await?);
+            follow_key(database, position, &relation, key, self.open()?.transaction.commit)?;
+            made.warnings.iter().for_each(|warning| database.io.warn(warning));
+            if self.tables.get(&id.oid).is_none_or(|old| old.relation != relation) {
+                database.io.info(&format!("the table {id} has the columns {}", made.summary));
             }
         }
         self.tables.insert(id.oid, Described { relation, layout });
@@ -227,10 +226,16 @@ impl Stream {
         let (Some(table), Some(open)) = (self.tables.get_mut(&oid), &self.open) else {
             return Err(malformed("a change of a table that was not described"));
         };
-        match &mut table.layout {
-            _ if position.tables.get(&oid).is_some_and(|known| known.copy_covers(open.transaction.commit)) => {}
-            Some(layout) => self.events.change(layout, &open.origin, change, batch)?,
-            None => tables::forget(database, position, oid),
+        match (&mut table.layout, position.tables.get_mut(&oid)) {
+            (_, Some(known)) if known.copy_covers(open.transaction.commit) => {}
+            (Some(layout), known) => {
+                if let Some(arrival) = known.and_then(|known| known.arrival.as_mut()) {
+                    *arrival = Arrival::Streamed;
+                }
+                self.events.change(layout, &open.origin, change, batch)?;
+            }
+            (None, Some(known)) if !known.has_records() => position.missed.iter_mut().for_each(|missed| missed.insert(oid)),
+            (None, _) => tables::forget(database, position, oid),
         }
         Ok(())
     }

@@ -2,7 +2,7 @@
 
 use super::catalog::{self, Listed, Publication, Table, TableId};
 use super::options::{Options, Publishing};
-use super::position::{Bookmark, Doubt, Position, Progress};
+use super::position::{Arrival, Bookmark, Doubt, Missed, Position, Progress};
 use super::slot::DUPLICATE;
 use super::{ACCEPT, COPY_MISSES_DELETES, Database, check, partitions};
 use crate::limits::TABLES_MAX;
@@ -27,14 +27,17 @@ pub(super) struct Survey {
     pub silent: Vec<TableId>,
     /// The names of all chosen tables.
     pub names: Vec<String>,
+    /// The highest oid of any table.
+    newest: u32,
 }
 
 impl Survey {
     pub async fn take(database: &mut Database) -> Result<Survey> {
         let publication = catalog::publication(database).await?;
         let via_root = publication.as_ref().map_or(database.options.via_root, |publication| publication.via_root);
-        let mut chosen = Vec::new();
+        let (mut chosen, mut newest) = (Vec::new(), 0);
         for table in catalog::list(&mut database.session).await? {
+            newest = table.id.oid.max(newest);
             if database.options.chooses(&table.id.schema, &table.id.name)? {
                 chosen.push(table);
             }
@@ -48,10 +51,10 @@ impl Survey {
         let roots = BTreeSet::from_iter(named.iter().map(|table| table.root));
         let silent = others.into_iter().filter(|table| !roots.contains(&table.root)).map(|table| table.id).collect();
         let tables = catalog::tables(database, &Vec::from_iter(named.iter().map(|table| table.id.oid))).await?;
-        Ok(Survey { publication, via_root, tables, silent, names })
+        Ok(Survey { publication, via_root, tables, silent, names, newest })
     }
 
-    fn table(&self, oid: u32) -> Option<&Table> {
+    pub fn table(&self, oid: u32) -> Option<&Table> {
         self.tables.binary_search_by_key(&oid, |table| table.id.oid).ok().map(|index| &self.tables[index])
     }
 
@@ -92,11 +95,16 @@ pub(super) async fn publish(database: &mut Database, survey: &Survey, mut tables
 /// its first rows were written before it was published.
 pub(super) async fn reconcile(database: &mut Database, position: &mut Position, copies: bool) -> Result<()> {
     let survey = Survey::take(database).await?;
+    // So it is at the first look, and after a user has accepted the database as it is.
+    let is_accepted = position.publication.is_none();
     verify(database, &survey, position)?;
     release(database, &survey, position).await?;
     let selection = Some(database.options.selection());
-    let copies = copies || position.selection == selection;
-    admit(database, &survey, position, copies).await?;
+    let has_same_settings = position.selection == selection;
+    if is_accepted || !has_same_settings {
+        position.missed = Some(Missed::up_to(survey.newest));
+    }
+    admit(database, &survey, position, copies || has_same_settings).await?;
     partitions::verify(database, &survey.tables, position).await?;
     position.tables.values().for_each(|known| show_doubts(database, known));
     position.selection = selection;
@@ -141,7 +149,8 @@ fn verify(database: &Database, survey: &Survey, position: &mut Position) -> Resu
 async fn release(database: &mut Database, survey: &Survey, position: &mut Position) -> Result<()> {
     let mut released = Vec::new();
     for (oid, known) in position.tables.iter_mut().filter(|(oid, _)| survey.table(**oid).is_none()) {
-        let is_wanted = known.copy.is_none() && database.options.chooses(&known.schema, &known.name)?;
+        let is_wanted =
+            (known.copy.is_none() || known.arrival.is_some()) && database.options.chooses(&known.schema, &known.name)?;
         if !is_wanted || known.until.is_some_and(|until| until <= position.lsn) {
             released.push(*oid);
         } else if known.until.is_none() {
@@ -154,12 +163,13 @@ async fn release(database: &mut Database, survey: &Survey, position: &mut Positi
 
 /// From now on, the table's changes are dropped. If it is chosen again, it counts as new.
 pub(super) fn forget(database: &Database, position: &mut Position, oid: u32) {
+    position.missed.iter_mut().for_each(|missed| missed.insert(oid));
     if let Some(Progress { schema, name, .. }) = position.tables.remove(&oid) {
         database.io.warn(&format!("The table {schema}.{name} was dropped, renamed or left out. {COPY_MISSES_DELETES}."));
     }
 }
 
-/// A new table that is not fit waits with a warning, and the others go on. Its copy will have the rows of that time.
+/// A new table that is not fit waits with a warning, and the others go on until the stream has a change of it.
 async fn admit(database: &mut Database, survey: &Survey, position: &mut Position, copies: bool) -> Result<()> {
     let (known, new): (Vec<_>, Vec<_>) = survey.tables.iter().partition(|table| position.tables.contains_key(&table.id.oid));
     let mut topics = known.iter().map(|table| database.options.topic(&table.id.schema, &table.id.name)).collect();
@@ -180,7 +190,11 @@ async fn admit(database: &mut Database, survey: &Survey, position: &mut Position
         let TableId { oid, schema, name } = table.id.clone();
         let membership = catalog::tables(database, &[oid]).await?.pop().and_then(|table| table.membership);
         let copy = copies.then(|| Bookmark { due, ..Bookmark::default() });
-        position.tables.insert(oid, Progress { schema, name, key, membership, file: table.file, copy, ..Progress::default() });
+        let has_arrived = table.membership.is_some() && position.selection == Some(database.options.selection());
+        let arrival = has_arrived.then_some(Arrival::Seen);
+        position
+            .tables
+            .insert(oid, Progress { schema, name, key, membership, file: table.file, copy, arrival, ..Progress::default() });
     }
     Ok(())
 }

@@ -4,7 +4,7 @@ use super::copy::Snapshot;
 use super::position::Position;
 use super::stream::Stream;
 use super::tables::{self, Survey};
-use super::{Database, check, slot};
+use super::{Database, arrivals, check, slot};
 use ottla_connect_runtime::{Batch, Error, Findings, Result, Source, Work};
 use serde_json::{Value as Json, json};
 use std::time::Duration;
@@ -52,6 +52,7 @@ impl Task {
             }
             *checked = database.io.now();
         }
+        arrivals::spare_copies(database, position).await?;
         let must_copy = position.next_copy().is_some();
         if let Phase::Between = phase {
             *phase = if must_copy {
