@@ -166,15 +166,19 @@ def renamed_table(case: Case) -> None:
     """A row changes while its table has a name that is not chosen."""
     case.run(TABLE + "INSERT INTO t VALUES (1)")
     case.sql("BEGIN; ALTER TABLE t RENAME TO away; INSERT INTO away VALUES (2); ALTER TABLE away RENAME TO t; COMMIT")
+    case.expect_gap("public.t was replaced")
+    case.accept_gap()
     case.expect_changes("r1 r1 r2")
-    case.wait_status("warnings", "deleted meanwhile")
 
 
 def replaced_table(case: Case) -> None:
     """A migration puts a new table in the place of the old one. Unread changes of the old one must not follow the new copy."""
     case.run(TABLE + "INSERT INTO t VALUES (1, 1)")
     case.stop()
-    case.run("UPDATE t SET n = 2; ALTER TABLE t RENAME TO old;" + TABLE + "INSERT INTO t VALUES (1, 3)")
+    case.sql("UPDATE t SET n = 2; ALTER TABLE t RENAME TO old;" + TABLE + "INSERT INTO t VALUES (1, 3)")
+    case.resume()
+    case.expect_gap("public.t was replaced")
+    case.accept_gap()
     same([value["after"]["n"] for value in case.expect_changes("r1 u1 r1")], [1, 2, 3])
     case.sql("ALTER TABLE t RENAME TO t2")
     case.wait_status("warnings", "public.t is now public.t2")
@@ -193,6 +197,23 @@ def arriving_tables(case: Case) -> None:
     case.expect_changes("c2 c3 d2 -2", "t2")
     case.expect_changes("c4 c5 d4 -4", "t3")
     case.expect_changes("c2 d2 -2 r1", "t4")
+
+
+def recreated_table(case: Case) -> None:
+    """The stream has nothing of a table outside its published schema. The name of a dropped table outlasts the task."""
+    case.run(TABLE + f"INSERT INTO t VALUES (1); CREATE SCHEMA away; CREATE PUBLICATION {case.name} FOR TABLES IN SCHEMA public;"
+             "CREATE TABLE t2 (LIKE t INCLUDING ALL)")
+    case.sql("BEGIN; ALTER TABLE t SET SCHEMA away; DELETE FROM away.t; ALTER TABLE away.t SET SCHEMA public; COMMIT")
+    case.expect_gap("public.t has")
+    case.accept_gap()
+    case.sql("DROP TABLE t")
+    case.wait_status("warnings", "public.t was dropped")
+    case.stop()
+    case.run("")
+    case.sql(TABLE + "INSERT INTO t VALUES (2)")
+    case.expect_gap("public.t was replaced")
+    case.reset()
+    case.expect_changes("r1 r2")
 
 
 def partitions(case: Case) -> None:
@@ -283,4 +304,4 @@ def filters(case: Case) -> None:
 
 CHECKS = [large_values, newer_catalog, changed_key, partitioner, odd_values, bad_value, copy_resumes, copy_without_key, odd_keys,
           open_writer, rewritten_table, added_tables, silent_alter, renamed_table, replaced_table, partitions, partition_identity,
-          partition_gaps, unlogged_spell, stale_targets, arriving_tables, filters]
+          partition_gaps, unlogged_spell, stale_targets, arriving_tables, recreated_table, filters]

@@ -28,6 +28,9 @@ pub(super) async fn admit(database: &mut Database, position: &mut Position, id: 
         arrival: Some(Arrival::Seen),
         ..Progress::default()
     };
+    if table.is_none() && position.tables.values().all(|known| known.full_name() != id.full_name()) {
+        position.vacate(id.full_name());
+    }
     position.tables.insert(id.oid, progress);
     Ok(())
 }

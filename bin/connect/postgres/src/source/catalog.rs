@@ -88,6 +88,10 @@ impl TableId {
         Ok(TableId { oid: row.parse(0)?, schema: row.text(1).to_owned(), name: row.text(2).to_owned() })
     }
 
+    pub fn full_name(&self) -> (String, String) {
+        (self.schema.clone(), self.name.clone())
+    }
+
     pub fn quoted(&self) -> String {
         format!("{}.{}", quote_identifier(&self.schema), quote_identifier(&self.name))
     }
@@ -127,7 +131,7 @@ pub(super) struct Table {
     pub unlogged: Option<String>,
     /// The same if it has no replica identity.
     pub unidentified: Option<String>,
-    /// The oid of what publishes it.
+    /// The oid of what publishes it. For a schema, it is mixed with the transaction that has put the table there.
     pub membership: Option<u32>,
     /// Its file node, which each rewrite changes.
     pub file: u32,
@@ -137,7 +141,9 @@ pub(super) async fn tables(database: &mut Database, oids: &[u32]) -> Result<Vec<
     let sql = format!(
         "/* tables */ SELECT c.oid, nspname, relname, relkind = 'p', has_schema_privilege(n.oid, 'USAGE'),
             has_table_privilege(c.oid, 'SELECT'), row_security_active(c.oid), pg_has_role(relowner, 'USAGE'), unlogged, unidentified,
-            (SELECT min(CASE WHEN puballtables THEN p.oid ELSE least(r.oid, s.oid) END)
+            (SELECT coalesce(min(CASE WHEN puballtables THEN p.oid ELSE r.oid END)::int8, min(s.oid::int8 # (
+                    SELECT min(d.xmin::text::int8) FROM pg_depend d
+                    WHERE classid = 'pg_class'::regclass AND objid = a.oid AND refclassid = 'pg_namespace'::regclass)))
                 FROM pg_publication p JOIN pg_class a ON a.oid = ANY (c.oid || ARRAY(SELECT pg_partition_ancestors(c.oid)::oid))
                 LEFT JOIN pg_publication_rel r ON prpubid = p.oid AND prrelid = a.oid
                 LEFT JOIN pg_publication_namespace s ON pnpubid = p.oid AND pnnspid = a.relnamespace WHERE pubname = {}),

@@ -22,6 +22,7 @@ mod options;
 mod partitions;
 mod pgoutput;
 mod position;
+mod replacements;
 mod slot;
 mod stream;
 mod tables;

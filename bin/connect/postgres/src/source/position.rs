@@ -35,6 +35,9 @@ pub(super) struct Position {
     pub tables: BTreeMap<u32, Progress>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub missed: Option<Missed>,
+    /// The chosen names that tables have left, oldest first. Their topics still have the rows.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub vacated: Vec<(String, String)>,
 }
 
 /// The oids of the tables that are older than the settings, or of which the stream has dropped a change.
@@ -153,6 +156,10 @@ pub(super) struct Bookmark {
 }
 
 impl Progress {
+    pub fn full_name(&self) -> (String, String) {
+        (self.schema.clone(), self.name.clone())
+    }
+
     /// Whether its copy has not begun.
     pub fn awaits_copy(&self) -> bool {
         self.copy.is_some() && self.since == Lsn(0)
@@ -204,6 +211,20 @@ impl Position {
         let unfinished = position.transaction.filter(|last| lsn == position.lsn && lsn <= last.commit);
         position.begin_at(lsn);
         Ok(Position { transaction: unfinished, snapshot: Lsn(0), history: None, disk: None, publication: None, ..position })
+    }
+
+    pub fn vacate(&mut self, name: (String, String)) {
+        if !self.vacated.contains(&name) {
+            self.vacated.push(name);
+        }
+        if self.vacated.len() > REMEMBERED {
+            self.vacated.remove(0);
+        }
+    }
+
+    /// Whether a user has accepted what this commit did to the tables.
+    pub fn accepts(&self, commit: Lsn) -> bool {
+        self.accepted.is_some_and(|accepted| commit < accepted)
     }
 
     pub fn begin_at(&mut self, lsn: Lsn) {

@@ -8,7 +8,7 @@ use super::layout::Layout;
 use super::lsn::Lsn;
 use super::pgoutput::{self, Change, Frame, Message, Relation};
 use super::position::{Arrival, Doubt, Position, Transaction};
-use super::{Database, READ_TIME, arrivals, catalog, slot, tables};
+use super::{Database, READ_TIME, arrivals, catalog, replacements, slot, tables};
 use crate::limits::{RELATIONS_MAX, STREAM_PATIENCE};
 use crate::session::{Part, malformed};
 use crate::{ServerError, Session, quote_identifier};
@@ -198,14 +198,20 @@ impl Stream {
 
     async fn describe(&mut self, database: &mut Database, position: &mut Position, relation: Relation) -> Result<()> {
         let (id, mut layout) = (&relation.id, None);
+        let (commit, done) = self.open().map(|open| (open.transaction.commit, open.done))?;
+        // A table that is described again for changes that are done may be forgotten by now.
+        let is_repeated = self.open()?.transaction.changes < done;
+        if !is_repeated {
+            replacements::in_stream(database, position, id, commit)?;
+        }
         if database.options.chooses(&id.schema, &id.name)? {
             let definition = catalog::definition_after(database, id.oid, &relation.columns, self.open()?.xid).await?;
-            if !position.tables.contains_key(&id.oid) {
+            if !is_repeated && !position.tables.contains_key(&id.oid) {
                 arrivals::admit(database, position, id).await?;
             }
             let mut key = position.tables.get(&id.oid).map(|known| known.key.clone()).unwrap_or_default();
             let made = layout.insert(Layout::of_stream(database, &relation, &definition, &mut key).await?);
-            follow_key(database, position, &relation, key, self.open()?.transaction.commit)?;
+            follow_key(database, position, &relation, key, commit)?;
             made.warnings.iter().for_each(|warning| database.io.warn(warning));
             if self.tables.get(&id.oid).is_none_or(|old| old.relation != relation) {
                 database.io.info(&format!("the table {id} has the columns {}", made.summary));
@@ -259,9 +265,9 @@ impl Stream {
 /// Fails if the records get another key: no change would reach the rows that targets keep under the old one.
 fn follow_key(database: &Database, position: &mut Position, relation: &Relation, key: Vec<String>, commit: Lsn) -> Result<()> {
     let (id, names) = (&relation.id, Vec::from_iter(relation.columns.iter().map(|column| column.name.as_str())));
+    let is_accepted = position.accepts(commit);
     let Some(known) = position.tables.get_mut(&id.oid).filter(|known| !known.copy_covers(commit)) else { return Ok(()) };
     let old = std::mem::replace(&mut known.key, key);
-    let is_accepted = position.accepted.is_some_and(|accepted| commit < accepted);
     if old.is_empty() || old == known.key || is_accepted || database.options.chosen_key(&id.schema, &id.name, &names)?.is_some() {
         return Ok(());
     }

@@ -4,7 +4,7 @@ use super::catalog::{self, Listed, Publication, Table, TableId};
 use super::options::{Options, Publishing};
 use super::position::{Arrival, Bookmark, Doubt, Missed, Position, Progress};
 use super::slot::DUPLICATE;
-use super::{ACCEPT, COPY_MISSES_DELETES, Database, check, partitions};
+use super::{ACCEPT, COPY_MISSES_DELETES, Database, check, partitions, replacements};
 use crate::limits::TABLES_MAX;
 use crate::quote_identifier;
 use ottla_connect_runtime::{Error, Findings, Result};
@@ -97,6 +97,7 @@ pub(super) async fn reconcile(database: &mut Database, position: &mut Position, 
     let survey = Survey::take(database).await?;
     // So it is at the first look, and after a user has accepted the database as it is.
     let is_accepted = position.publication.is_none();
+    replacements::in_catalog(database, &survey, position, is_accepted)?;
     verify(database, &survey, position)?;
     release(database, &survey, position).await?;
     let selection = Some(database.options.selection());
@@ -161,7 +162,7 @@ async fn release(database: &mut Database, survey: &Survey, position: &mut Positi
     Ok(())
 }
 
-/// From now on, the table's changes are dropped. If it is chosen again, it counts as new.
+/// From now on, the table's changes are dropped.
 pub(super) fn forget(database: &Database, position: &mut Position, oid: u32) {
     position.missed.iter_mut().for_each(|missed| missed.insert(oid));
     if let Some(Progress { schema, name, .. }) = position.tables.remove(&oid) {
