@@ -42,6 +42,12 @@ def unfit_tables(case: Case) -> None:
     contains(case.refusal({"publication.name": "inserts", "slot.name": "inserts"}), "leaves out the operation u")
 
 
+def colliding_topics(case: Case) -> None:
+    case.sql("CREATE SCHEMA a; CREATE SCHEMA a_b; CREATE TABLE a.b_c (id int PRIMARY KEY); CREATE TABLE a_b.c (id int PRIMARY KEY)")
+    contains(case.refusal({"table.include.list": "a.*"}), "collides", "topic.delimiter=-")
+    case.run("INSERT INTO a.b_c VALUES (1); INSERT INTO a_b.c VALUES (1)", {"table.include.list": "a.*", "topic.delimiter": "-"})
+
+
 def unfit_server(case: Case) -> None:
     with case.own_server("wal_level=replica", "max_replication_slots=1"):
         case.sql(TABLE)
@@ -89,4 +95,4 @@ def stored_password(case: Case) -> None:
     contains(case.worker.ask("PUT", f"{case.path}/config", case.settings())["warnings"], "database.password", "${env:NAME}")
 
 
-CHECKS = [stored_password, grants, unfit_tables, unfit_server, logins]
+CHECKS = [stored_password, grants, unfit_tables, colliding_topics, unfit_server, logins]

@@ -187,6 +187,10 @@ pub(super) async fn table(
             format!("The topic of {id} would have more than {TOPIC_BYTES} letters. Shorten the prefix."),
         );
     }
+    if let Some(twin) = findings.topics.iter().find(|other| collide(other, &topic)).cloned() {
+        let cause = format!("The topic {topic} of {id} collides with {twin}, because brokers take . and _ as the same");
+        findings.problem(TABLES, format!("{cause}. Set topic.delimiter=-, or give the table its own connector."));
+    }
     if !findings.topics.insert(topic.clone()) {
         findings
             .problem(TABLES, format!("The table {id} would share the topic {topic} with another. Give it its own connector."));
@@ -213,6 +217,12 @@ pub(super) async fn table(
         Err(error) => return Err(error),
     }
     Ok(definition.key.into_iter().map(|column| column.name).collect())
+}
+
+/// Whether two topics differ, but only in dots and underscores.
+fn collide(one: &str, other: &str) -> bool {
+    let unify = |byte| if byte == b'.' { b'_' } else { byte };
+    one != other && one.bytes().map(unify).eq(other.bytes().map(unify))
 }
 
 pub(super) fn readable(options: &Options, table: &Table, findings: &mut Findings) {
