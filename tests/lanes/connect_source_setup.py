@@ -48,6 +48,11 @@ def colliding_topics(case: Case) -> None:
     case.run("INSERT INTO a.b_c VALUES (1); INSERT INTO a_b.c VALUES (1)", {"table.include.list": "a.*", "topic.delimiter": "-"})
 
 
+def offsets_of_sinks(case: Case) -> None:
+    case.run(TABLE + "CREATE TABLE ottla_connect_offsets (id int PRIMARY KEY)", {"table.include.list": "public.*"})
+    same([table["name"] for table in case.offset()["tables"].values()], ["t"])
+
+
 def unfit_server(case: Case) -> None:
     with case.own_server("wal_level=replica", "max_replication_slots=1"):
         case.sql(TABLE)
@@ -95,4 +100,4 @@ def stored_password(case: Case) -> None:
     contains(case.worker.ask("PUT", f"{case.path}/config", case.settings())["warnings"], "database.password", "${env:NAME}")
 
 
-CHECKS = [stored_password, grants, unfit_tables, colliding_topics, unfit_server, logins]
+CHECKS = [stored_password, grants, unfit_tables, colliding_topics, offsets_of_sinks, unfit_server, logins]

@@ -16,3 +16,6 @@ pub mod types;
 
 pub use session::{Answer, Login, Row, ServerError, Session, SslMode, Statement, quote_identifier, quote_literal};
 pub use source::POSTGRES_SOURCE;
+
+/// The table in which sinks keep their offsets. No source reads it: each change would cause the next.
+pub const OFFSETS_TABLE: &str = "ottla_connect_offsets";

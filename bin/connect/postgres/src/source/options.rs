@@ -1,7 +1,7 @@
 //! [`Options`]: Debezium's settings.
 
 use crate::types::Modes;
-use crate::{Login, SslMode};
+use crate::{Login, OFFSETS_TABLE, SslMode};
 use ottla_connect_data::{JavaRegex, Settings};
 use ottla_connect_runtime::{Error, Result, Tls};
 use std::time::Duration;
@@ -182,7 +182,7 @@ impl Options {
     }
 
     pub fn chooses(&self, schema: &str, table: &str) -> Result<bool> {
-        Ok(self.schemas.chooses(schema)? && self.tables.chooses(&format!("{schema}.{table}"))?)
+        Ok(table != OFFSETS_TABLE && self.schemas.chooses(schema)? && self.tables.chooses(&format!("{schema}.{table}"))?)
     }
 
     /// The places in `table.include.list`, from 1, of the patterns that match none of these tables.

@@ -1,10 +1,9 @@
 //! The table with a row for each connector's checkpoint. It is in the session's default schema.
 
 use super::names::TableName;
-use ottla_connect_postgres::Statement;
+use ottla_connect_postgres::{OFFSETS_TABLE, Statement};
 use ottla_connect_runtime::{Io, Mutant, Swap};
 
-pub(super) const OFFSETS_TABLE: &str = "ottla_connect_offsets";
 const ITS_ROW: &str = "group_id = $1 AND connector = $2";
 
 pub(super) fn table() -> TableName {

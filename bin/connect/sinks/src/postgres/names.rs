@@ -1,10 +1,9 @@
 //! [`Naming`]: the names of tables and columns. Statements always quote them, so that each stays a name.
 
-use super::checkpoint::OFFSETS_TABLE;
 use crate::limits::NAME_BYTES_MAX;
 use crate::quoted;
 use ottla_connect_data::{DataError, Settings, Value};
-use ottla_connect_postgres::quote_identifier;
+use ottla_connect_postgres::{OFFSETS_TABLE, quote_identifier};
 use std::fmt;
 
 pub(super) const FORMAT: &str = "collection.name.format";
