@@ -53,8 +53,7 @@ const JAVA_ONLY: [&str; 23] = [
     "include.schema.changes",
 ];
 
-const UNSUPPORTED: [(&[&str], &str); 9] = [
-    (&["database.server.name"], "Its name is topic.prefix since Debezium 2."),
+const UNSUPPORTED: [(&[&str], &str); 8] = [
     (&["table.whitelist", "schema.whitelist", "table.blacklist", "schema.blacklist"], "Use *.include.list or *.exclude.list."),
     (&["column.mask.*", "column.truncate.*"], "Use column.exclude.list, or the transform MaskField."),
     (&["replica.identity.autoset.values"], "Run ALTER TABLE … REPLICA IDENTITY yourself."),
@@ -158,6 +157,12 @@ impl Options {
     }
 
     fn check_names(&self, settings: &mut Settings) {
+        const FORMER: &str = "database.server.name";
+        match settings.optional(FORMER) {
+            Some(name) if name == self.prefix => settings.warn(FORMER, "It only repeats topic.prefix. Remove it."),
+            Some(_) => settings.problem(FORMER, "Its name is topic.prefix since Debezium 2. Set only that."),
+            None => {}
+        }
         for (setting, part) in [("topic.prefix", &self.prefix), ("topic.delimiter", &self.delimiter)] {
             if !part.chars().all(fits_topic) {
                 settings.problem(setting, "Use only ASCII letters, digits, dots, hyphens and underscores.");

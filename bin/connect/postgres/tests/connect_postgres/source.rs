@@ -54,7 +54,7 @@ fn a_wrong_setting_gets_its_remedy() {
         ("message.key.columns", "public.t", "public.orders:"),
         ("skipped.operations", "none,t", "c, u, d and t"),
         ("column.mask.with.3.chars", "public.t.card", "MaskField"),
-        ("database.server.name", "shop", "topic.prefix"),
+        ("database.server.name", "other", "topic.prefix"),
     ] {
         let problems = read(&[(name, value)]).1.problems;
         assert!(matches!(&problems[..], [only] if only.setting == name && only.message.contains(remedy)), "{name}: {problems:?}");
@@ -108,4 +108,10 @@ fn the_partitions_of_a_source_have_a_limit() {
     let partitions = answer(&row("16400|1|p|1|f|f|7|t").repeat(TABLE_PARTITIONS_MAX + 1));
     let tables = [one("16400|public|t|t|16400"), one("16400|public|t|t|t|t|f|t|NULL|NULL|16500|0"), partitions];
     assert!(failure(&[&start[..], &tables[..]].concat()).contains("partitions. Divide them"));
+}
+
+#[test]
+fn the_former_name_of_the_prefix_may_repeat_it() {
+    let report = read(&[("database.server.name", "shop")]).1;
+    assert_eq!((report.problems, report.warnings.len()), (Vec::new(), 1));
 }
