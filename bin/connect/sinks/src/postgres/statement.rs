@@ -8,6 +8,9 @@ use ottla_connect_data::DataError;
 use ottla_connect_postgres::{Statement, quote_identifier};
 
 pub(super) fn of(row: &Row, table: &Table) -> Result<Statement, DataError> {
+    if let Some(cell) = row.unchanged.iter().find(|cell| !table.columns.contains_key(&cell.column)) {
+        return Err(missing_column(row, cell));
+    }
     let is_stored = |cell: &&Cell| table.columns.get(&cell.column).is_none_or(|column| !column.is_generated);
     let cells: Vec<&Cell> = row.key.iter().chain(row.others.iter().filter(is_stored)).collect();
     let parameters = cells.iter().map(|cell| parameter(row, table, cell)).collect::<Result<_, _>>()?;
@@ -15,12 +18,13 @@ pub(super) fn of(row: &Row, table: &Table) -> Result<Statement, DataError> {
     Ok(Statement::new(sql(row, &columns), parameters))
 }
 
+fn missing_column(row: &Row, cell: &Cell) -> DataError {
+    let addition = format!("ALTER TABLE {} ADD COLUMN {} {}", row.table, quote_identifier(&cell.column), types::of(&cell.schema));
+    DataError(format!("the table lacks a column. Set schema.evolution=basic, or run: {addition}"))
+}
+
 fn parameter(row: &Row, table: &Table, cell: &Cell) -> Result<Option<String>, DataError> {
-    let Some(column) = table.columns.get(&cell.column) else {
-        let addition =
-            format!("ALTER TABLE {} ADD COLUMN {} {}", row.table, quote_identifier(&cell.column), types::of(&cell.schema));
-        return Err(DataError(format!("the table lacks a column. Set schema.evolution=basic, or run: {addition}")));
-    };
+    let column = table.columns.get(&cell.column).ok_or_else(|| missing_column(row, cell))?;
     if cell.value.is_null() {
         return Ok(None);
     }
@@ -36,7 +40,9 @@ fn parameter(row: &Row, table: &Table, cell: &Cell) -> Result<Option<String>, Da
 fn sql(row: &Row, columns: &[String]) -> String {
     let (table, keys) = (&row.table, row.key.len());
     let equations = || Vec::from_iter(columns.iter().zip(1..).map(|(column, number)| format!("{column} = ${number}")));
-    let condition = || equations()[..keys].join(" AND ");
+    // A large value is never null. A column that is new, as after a rename in the source, has nothing to keep.
+    let has_value = |cell: &Cell| format!(" AND {} IS NOT NULL", quote_identifier(&cell.column));
+    let condition = || equations()[..keys].join(" AND ") + String::from_iter(row.unchanged.iter().map(has_value)).as_str();
     let insert = || {
         let values = Vec::from_iter((1..=columns.len()).map(|number| format!("${number}")));
         format!("INSERT INTO {table} ({}) OVERRIDING SYSTEM VALUE VALUES ({})", columns.join(", "), values.join(", "))

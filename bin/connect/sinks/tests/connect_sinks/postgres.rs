@@ -110,7 +110,11 @@ fn a_record_that_would_land_elsewhere_is_bad() {
 #[test]
 fn a_placeholder_needs_its_row() {
     let records = [row("t", &["a"], &Data::string(PLACEHOLDER))];
-    assert_eq!(write(["a", "text"], &records, |_| Ok(1)).1, [r#"SELECT FROM "t" WHERE "id" = $1"#, "7", "COMMIT"]);
+    assert_eq!(
+        write(["a", "text"], &records, |_| Ok(1)).1,
+        [r#"SELECT FROM "t" WHERE "id" = $1 AND "a" IS NOT NULL"#, "7", "COMMIT"]
+    );
+    assert_eq!(bad(write(["former", "text"], &records, |_| Ok(1)).0, "lacks a column"), [0]);
     let records = [records[0].clone(), Record { value: Data::default(), ..records[0].clone() }, records[0].clone()];
     assert_eq!(bad(write(["a", "text"], &records, |sql| Ok(sql.starts_with("UPDATE").into())).0, "REPLICA IDENTITY FULL"), [2]);
 }
