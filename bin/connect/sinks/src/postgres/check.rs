@@ -10,6 +10,10 @@ use ottla_connect_runtime::{Findings, Io, Result};
 use std::collections::BTreeSet;
 
 pub(super) async fn check(io: &Io, options: &Options, findings: &mut Findings) -> Result<()> {
+    if let Err(why) = options.naming.check_distinct(options.topics.iter().map(|topic| (topic.clone(), topic.as_str()))) {
+        findings.problem(FORMAT, why);
+        return Ok(());
+    }
     let session = match Session::try_open(io, &options.login).await? {
         Ok(session) => session,
         Err(refusal) => {

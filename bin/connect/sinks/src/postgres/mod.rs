@@ -66,7 +66,8 @@ impl SinkConnector for PostgresConnector {
     fn open<'a>(&'a self, io: &'a Io) -> Work<'a, Box<dyn Sink>> {
         Box::pin(async move {
             let session = Session::open(io, &self.0.login).await?;
-            Ok(Box::new(PostgresSink { io: io.clone(), options: self.0.clone(), session }) as Box<dyn Sink>)
+            Ok(Box::new(PostgresSink { io: io.clone(), options: self.0.clone(), session, distinct: BTreeSet::new() })
+                as Box<dyn Sink>)
         })
     }
 
@@ -146,6 +147,8 @@ struct PostgresSink {
     io: Io,
     options: Rc<Options>,
     session: Session,
+    /// The topics that are known not to share a table by accident.
+    distinct: BTreeSet<String>,
 }
 
 impl Sink for PostgresSink {
@@ -161,6 +164,7 @@ impl Sink for PostgresSink {
 
     fn write<'a>(&'a mut self, records: &'a [SinkRecord], swap: Swap<'a>) -> Work<'a, Outcome> {
         Box::pin(async move {
+            self.check_topics(swap)?;
             let (rows, bad) = self.rows(records, swap)?;
             if !bad.is_empty() {
                 return Ok(Outcome::Bad(bad));
@@ -178,6 +182,16 @@ impl Sink for PostgresSink {
 }
 
 impl PostgresSink {
+    fn check_topics(&mut self, swap: Swap<'_>) -> Result<()> {
+        let topics = || swap.partitions.iter().map(|at| at.topic.as_str());
+        if topics().any(|topic| !self.distinct.contains(topic)) {
+            let routed = topics().filter_map(|topic| Some((self.options.chain.route(topic)?, topic)));
+            self.options.naming.check_distinct(routed).map_err(Error::Fatal)?;
+            self.distinct = topics().map(str::to_owned).collect();
+        }
+        Ok(())
+    }
+
     fn rows(&self, records: &[SinkRecord], swap: Swap<'_>) -> Result<(Rows, BadRecords)> {
         if self.options.truncates
             && let Some(record) = records.iter().find(|record| record.at.partition > 0)

@@ -4,6 +4,7 @@ use crate::limits::NAME_BYTES_MAX;
 use crate::quoted;
 use ottla_connect_data::{DataError, Settings, Value};
 use ottla_connect_postgres::{OFFSETS_TABLE, quote_identifier};
+use std::collections::BTreeMap;
 use std::fmt;
 
 pub(super) const FORMAT: &str = "collection.name.format";
@@ -66,9 +67,30 @@ impl Naming {
 
     /// The table of a record without a value. `origin` ends with `SCHEMA.TABLE`, as the topic of a change event does.
     pub fn table_by_origin(&self, topic: &str, origin: &str) -> Result<TableName, DataError> {
-        let fields = ["table", "schema", "name"].into_iter().zip(origin.rsplitn(3, '.'));
+        let fields = source_fields(origin);
         let source = Value::Map(fields.map(|(field, name)| (Value::string(field), Value::string(name))).collect());
         self.table(topic, &Value::Map([(Value::string("source"), source)].into()))
+    }
+
+    /// Fails if the format tells two topics apart, but their tables get one name. Each comes after and before its routing.
+    pub fn check_distinct<'a>(&self, topics: impl Iterator<Item = (String, &'a str)>) -> Result<(), String> {
+        let mut seen = BTreeMap::new();
+        for (topic, origin) in topics {
+            let Ok(table) = self.table_by_origin(&topic, origin) else { continue };
+            let parts = Vec::from_iter(self.schema.iter().flatten().chain(&self.table).filter_map(|piece| match piece {
+                Piece::Letter(_) => None,
+                Piece::Topic => Some(topic.clone()),
+                Piece::Source(wanted) => {
+                    source_fields(origin).find(|(field, _)| field == wanted).map(|(_, name)| name.to_owned())
+                }
+            }));
+            let (other, other_parts) = seen.entry(table.clone()).or_insert_with(|| (origin, parts.clone()));
+            if *other_parts != parts {
+                let remedy = "Set quote.identifiers=true if they differ in case, or rename one with the transform RegexRouter";
+                return Err(format!("The topics {other} and {origin} would share the table {table}. {remedy}."));
+            }
+        }
+        Ok(())
     }
 
     fn fill(&self, pieces: &[Piece], topic: &str, value: &Value) -> Result<String, DataError> {
@@ -97,6 +119,10 @@ impl Naming {
         }
         Ok(if self.keeps_case { name.to_owned() } else { name.to_ascii_lowercase() })
     }
+}
+
+fn source_fields(origin: &str) -> impl Iterator<Item = (&'static str, &str)> {
+    ["table", "schema", "name"].into_iter().zip(origin.rsplitn(3, '.'))
 }
 
 /// The one or two parts of a format. Only its own dot divides them, never one from a record.

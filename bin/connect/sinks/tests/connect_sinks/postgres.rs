@@ -224,3 +224,13 @@ fn only_a_lock_on_the_checkpoint_ends_a_frozen_session() {
         assert_eq!(sent.iter().any(|sql| sql.contains("pg_terminate_backend")), ends);
     }
 }
+
+#[test]
+fn topics_share_a_table_only_on_purpose() {
+    let records = ["s.a.b_c", "s.a_b.c"].map(|topic| row(topic, &["a"], &Data::string("x")));
+    let outcome = |more| write_with(more, ["a", "text"], &records, |_| Ok(1)).0;
+    assert!(matches!(outcome(""), Err(Error::Fatal(why)) if why.contains("would share the table")));
+    assert_eq!(outcome("collection.name.format=both"), Ok(Outcome::Written));
+    let findings = Peer::stream(|_| Vec::new()).check(POSTGRES, &format!("{SETTINGS} topics=s.a.b_c,s.a.B_C"));
+    assert!(findings.problems[0].message.contains("quote.identifiers=true"));
+}
