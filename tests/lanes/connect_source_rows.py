@@ -216,6 +216,19 @@ def recreated_table(case: Case) -> None:
     case.expect_changes("r1 r2")
 
 
+def false_placeholder(case: Case) -> None:
+    text = "__debezium_unavailable_value"
+    case.run(f"""CREATE TABLE t (id int PRIMARY KEY, n int, v text); ALTER TABLE t REPLICA IDENTITY FULL;
+        INSERT INTO t VALUES (1, 1, '{text}'), (2, 1, 'old')""")
+    case.sql("UPDATE t SET n = 2 WHERE id = 1")
+    case.catch_up()
+    case.sql(f"UPDATE t SET v = '{text}' WHERE id = 2")
+    case.wait_status("trace", "unavailable.value.placeholder")
+    case.stop()
+    case.run("", {"unavailable.value.placeholder": "private"})
+    same(case.expect_changes("r1 r2 u1 u2")[-1]["after"]["v"], text)
+
+
 def partitions(case: Case) -> None:
     case.sql("""CREATE TABLE t (id int PRIMARY KEY) PARTITION BY RANGE (id); CREATE TABLE low PARTITION OF t FOR VALUES FROM (0) TO (5);
         CREATE TABLE high PARTITION OF t DEFAULT; INSERT INTO t VALUES (1), (7);
@@ -304,4 +317,5 @@ def filters(case: Case) -> None:
 
 CHECKS = [large_values, newer_catalog, changed_key, partitioner, odd_values, bad_value, copy_resumes, copy_without_key, odd_keys,
           open_writer, rewritten_table, added_tables, silent_alter, renamed_table, replaced_table, partitions, partition_identity,
-          partition_gaps, unlogged_spell, stale_targets, arriving_tables, recreated_table, filters]
+          partition_gaps, unlogged_spell, stale_targets,
+          arriving_tables, recreated_table, false_placeholder, filters]

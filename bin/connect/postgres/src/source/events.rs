@@ -154,6 +154,7 @@ impl Events {
         layout.check_identity()?;
         let before = old.map(|old| layout.old_values(old)).transpose()?;
         let after = layout.new_values(new, old.unwrap_or_default())?;
+        layout.check_update(old.unwrap_or_default(), new, &after, &self.options.modes.placeholder)?;
         match before {
             Some(before) if layout.changes_key(old.unwrap_or_default(), new) => {
                 let old_key = Header::new("__debezium.oldkey", layout.key(&before));

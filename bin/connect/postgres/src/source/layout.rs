@@ -6,6 +6,7 @@ use super::catalog::{self, Attribute, Column, Definition, Published, TableId};
 use super::pgoutput::Relation;
 use super::{Database, events};
 use crate::types::{ColumnType, PgTypes};
+use ottla_connect_data::envelope::Placeholder;
 use ottla_connect_data::{Data, Field, Schema, Text, Value};
 use ottla_connect_runtime::{Error, Result};
 use std::collections::BTreeSet;
@@ -171,6 +172,19 @@ impl Layout {
     /// The values of a new row. What it has left unchanged comes from the old one, which may be empty.
     pub fn new_values(&mut self, cells: &[Cell<'_>], old: &[Cell<'_>]) -> Result<Vec<Value>, String> {
         self.values(cells, old, false)
+    }
+
+    /// Fails if an update may have set a value that sinks take as unchanged. They can't rely on `before`, which transforms drop.
+    pub fn check_update(&self, old: &[Cell<'_>], new: &[Cell<'_>], values: &[Value], form: &Placeholder) -> Result<(), String> {
+        let is_set = |cell: usize| new.get(cell) != Some(&Cell::Unchanged) && new.get(cell) != old.get(cell);
+        match self.members.iter().zip(values).find(|(member, value)| form.matches(value) && is_set(member.cell)) {
+            Some((member, _)) => Err(format!(
+                "column {}: its value looks like the placeholder of an unchanged one. \
+                 Set unavailable.value.placeholder to a private text, here and in the sinks",
+                member.column.name
+            )),
+            None => Ok(()),
+        }
     }
 
     /// The values of an old row, which has only the columns of the identity.

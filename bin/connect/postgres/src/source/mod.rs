@@ -6,6 +6,7 @@
 //! | `position`, `lsn` | what is committed with the records |
 //! | `task` | copies what is not yet copied, and then streams |
 //! | `catalog`, `tables`, `partitions`, `slot` | what the database has, and whether it still fits the position |
+//! | `arrivals`, `replacements` | tables that appear later, under a new name or a used one |
 //! | `copy`, `stream`, `pgoutput` | the two ways in which rows arrive |
 //! | `layout`, `events` | from a row to Debezium's records |
 //!

@@ -13,7 +13,7 @@ pub struct Modes {
     pub(super) hstores_are_maps: bool,
     pub(super) includes_unknown: bool,
     pub(super) money_scale: i32,
-    pub(super) placeholder: Placeholder,
+    pub(crate) placeholder: Placeholder,
 }
 
 #[derive(Clone, Copy, Debug)]

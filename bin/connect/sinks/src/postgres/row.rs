@@ -4,7 +4,7 @@ use super::names::{FORMAT, TableName};
 use super::options::{InsertMode, KeyMode, Options};
 use crate::limits::COLUMNS_MAX;
 use crate::quoted;
-use crate::unchanged::nothing_to_keep;
+use crate::unchanged::{Unchanged, nothing_to_keep};
 use ottla_connect_data::envelope::Change;
 use ottla_connect_data::{Data, DataError, Schema, Type, Value};
 use ottla_connect_runtime::{Io, SinkRecord, Swap};
@@ -80,15 +80,16 @@ impl Options {
         if operation == Operation::Truncate {
             return Ok(Some(row));
         }
+        let unchanged = self.unchanged.of(record);
         let key = self.key(read, &after)?;
         for (name, data) in &key {
-            self.unchanged.check_whole(&data.value)?;
+            unchanged.check_whole(&data.value)?;
             row.key.push(self.cell(name, data)?);
         }
         if operation != Operation::Delete {
             let mut others = fields(&after)?;
             others.retain(|(name, _)| key.iter().all(|(known, _)| known != name) && self.takes_field(&record.topic, name));
-            self.add_others(&mut row, &others)?;
+            self.add_others(&mut row, &others, unchanged)?;
         }
         row.check_columns().map(|()| Some(row))
     }
@@ -118,9 +119,9 @@ impl Options {
         !has_own_topic || others.any(|other| table_of(other.topic.as_str()).is_none_or(|found| found == *table))
     }
 
-    fn add_others(&self, row: &mut Row, fields: &[(&str, Data)]) -> Result<(), DataError> {
+    fn add_others(&self, row: &mut Row, fields: &[(&str, Data)], unchanged: &Unchanged) -> Result<(), DataError> {
         for (name, data) in fields {
-            if !self.unchanged.is_field(&data.value)? {
+            if !unchanged.is_field(&data.value)? {
                 row.others.push(self.cell(name, data)?);
             } else if self.insert_mode == InsertMode::Insert {
                 return Err(DataError(nothing_to_keep(name)));

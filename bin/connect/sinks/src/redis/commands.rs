@@ -37,11 +37,11 @@ impl Options {
         let content = if row.value.is_null() {
             Content::Deleted
         } else if self.kind == Kind::Hash {
-            Content::Fields(Document::of(&row, Encoding::Raw, &self.unchanged)?)
+            Content::Fields(Document::of(&row, Encoding::Raw, self.unchanged.of(record))?)
         } else if row.members().is_some() {
-            Content::Fields(Document::of(&row, Encoding::Json, &self.unchanged)?)
+            Content::Fields(Document::of(&row, Encoding::Json, self.unchanged.of(record))?)
         } else {
-            self.unchanged.check_whole(&row.value)?;
+            self.unchanged.of(record).check_whole(&row.value)?;
             Content::Plain(Encoding::Raw.encode(row.schema.as_ref(), &row.value)?)
         };
         Ok(Some(Edit { record: index, key: self.key(&record.topic, &key::text(&record.key, Encoding::Raw)?)?, content }))
@@ -52,8 +52,8 @@ impl Options {
         if record.value.value.is_null() {
             return Ok(None);
         }
-        self.unchanged.check_whole(&record.value.value)?;
-        let entry = Document::of(&record.value, Encoding::Raw, &self.unchanged)?;
+        self.unchanged.of(record).check_whole(&record.value.value)?;
+        let entry = Document::of(&record.value, Encoding::Raw, self.unchanged.of(record))?;
         if pairs(&entry).is_empty() {
             return Err(DataError::new("an entry of a stream needs a field that is not null. Add one with InsertField"));
         }

@@ -8,6 +8,7 @@ mod connection;
 mod options;
 
 use crate::document::{Cell, Document, Edit, Encoding, complete, incomplete_keys};
+use crate::unchanged::Unchanged;
 use crate::{BadRecords, checkpoint_changed, key, shortened};
 use commands::{Key, RESERVED};
 use connection::{Commands, Connection, Reply};
@@ -144,7 +145,7 @@ impl RedisSink {
                     Some(Document(words.chunks_exact(2).filter_map(field).collect()))
                 }
                 Reply::Text(text) => json::parse(&text)
-                    .and_then(|row| Document::of(&Data::schemaless(row), Encoding::Json, &self.options.unchanged))
+                    .and_then(|row| Document::of(&Data::schemaless(row), Encoding::Json, Unchanged::none()))
                     .ok(),
                 Reply::Nil | Reply::Error(_) => None,
             };

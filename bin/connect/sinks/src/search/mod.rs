@@ -13,6 +13,7 @@ mod options;
 mod version;
 
 use crate::document::{Document, Edit, Encoding, complete, incomplete_keys};
+use crate::unchanged::Unchanged;
 use crate::{BadRecords, checkpoint_changed, key};
 use action::{Action, Key, partition_name};
 use bulk::Verdict;
@@ -158,7 +159,7 @@ impl SearchSink {
             if response.status == 200 {
                 // This parser keeps all digits of a number.
                 let source = Data::schemaless(json::parse(&response.body).map_err(|_| stranger())?).get("_source");
-                let document = Document::of(&source.unwrap_or_default(), Encoding::Json, &self.client.options.unchanged);
+                let document = Document::of(&source.unwrap_or_default(), Encoding::Json, Unchanged::none());
                 documents.insert(key, document.unwrap_or_default());
             } else if !Answer::of(&response).is_missing() {
                 return Err(Answer::of(&response).outage());

@@ -2,8 +2,8 @@
 
 use crate::host::{Peer, assert_outage, bad, record};
 use crate::wire::redis_commands;
-use ottla_connect_data::Record;
 use ottla_connect_data::envelope::PLACEHOLDER;
+use ottla_connect_data::{Data, Header, Record};
 use ottla_connect_runtime::{Error, Outcome, Result};
 use ottla_connect_sinks::REDIS;
 use ottla_connect_sinks::limits::ANSWER_BYTES_MAX;
@@ -88,4 +88,15 @@ fn a_transaction_counts_only_if_all_its_commands_succeed() {
 fn the_order_of_fields_does_not_change_a_key() {
     let records = [r#"{"a":1,"b":2}"#, r#"{"b":2,"a":1}"#, r#"{"b":1,"a":2}"#].map(|key| record("t", key, "null"));
     assert_eq!(write("redis.command=SET", &records, &[]).1[..3], ["DEL|t:1:2", "DEL|t:1:2", "DEL|t:2:1"]);
+}
+
+#[test]
+fn only_an_update_can_have_a_placeholder() {
+    let row = format!(r#"{{"v":"{PLACEHOLDER}"}}"#);
+    let event = |op: &str| record("t", "1", &format!(r#"{{"op":"{op}","source":{{"connector":"postgresql"}},"after":{row}}}"#));
+    for (op, stored) in [("r", "$-1"), ("c", "$-1"), ("u", &format!("+{row}"))] {
+        assert_eq!(write("redis.command=SET", &[event(op)], &[("GET|t:1", stored)]).1[0], format!("SET|t:1|{row}"));
+    }
+    let moved = Record { headers: vec![Header::new("__debezium.oldkey", Data::string("2"))], ..event("c") };
+    assert_eq!(bad(write("redis.command=SET", &[moved], &[]).0, "none to keep"), [0]);
 }
