@@ -21,9 +21,12 @@ pub struct ConnectorFile {
 impl ConnectorFile {
     /// Apache's workers quote the values that they refuse.
     pub fn scrub(&self, text: &str) -> String {
-        let mut secrets = self.request["config"].as_object().cloned().unwrap_or_default();
-        secrets.retain(|name, value| value.as_str().is_some_and(|value| is_secret(name, value)));
-        without_secrets(text, &secrets.into())
+        let settings = self.request["config"].as_object().into_iter().flatten();
+        let settings = settings.filter_map(|(name, value)| Some((name.as_str(), value.as_str()?)));
+        let (mut secrets, public): (Vec<_>, Vec<_>) = settings.partition(|(name, value)| is_secret(name, value));
+        // If a password is also the user's name, a gap would tell it, and spoil the remedy.
+        secrets.retain(|(_, secret)| !public.iter().any(|(name, value)| name.contains(secret) || value.contains(secret)));
+        without_secrets(text, &Value::from_iter(secrets))
     }
 }
 
