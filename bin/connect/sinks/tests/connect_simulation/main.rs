@@ -38,6 +38,7 @@ mod moves {
     pub mod process;
     pub mod simulation;
     pub mod sites;
+    pub mod traps;
 
     /// That simulation also carries the workload of the backups. Here, the connectors are the workload.
     pub mod no_workload {
@@ -45,7 +46,7 @@ mod moves {
         pub type Ledger = ();
     }
 }
-use moves::{agenda, bucket, machines, no_workload as clients, no_workload as ledger, process, simulation, sites};
+use moves::{agenda, bucket, machines, no_workload as clients, no_workload as ledger, process, simulation, sites, traps};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
