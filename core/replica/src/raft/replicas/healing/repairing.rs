@@ -197,7 +197,9 @@ impl Replicas {
         }
         group.log_mut().forget_deleted_holes();
         let log = group.log();
-        repair.unplaced.take_if(|hole| !log.is_damaged() || log.file_length(hole.file).is_none());
+        // A new suspicion may have followed the snapshot before this look.
+        let is_replaced = |hole: &Hole| !hole.is_lost && !group.wants_snapshot();
+        repair.unplaced.take_if(|hole| !log.is_damaged() || is_replaced(hole) || log.file_length(hole.file).is_none());
         repair.tries.retain(|key, _| log.holes().binary_search_by_key(key, Hole::key).is_ok());
         if log.holes().is_empty() && repair.unplaced.is_none() && !is_suspected {
             if let Some(file) = repair.unhashed.pop_first() {
