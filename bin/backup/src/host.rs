@@ -91,6 +91,10 @@ pub trait Objects: Debug + Send + Sync {
     fn delete<'a>(&'a self, names: &'a [String]) -> Stored<'a, ()>;
     fn list<'a>(&'a self, folder: &'a str) -> Stored<'a, Vec<Listed>>;
     fn children<'a>(&'a self, folder: &'a str) -> Stored<'a, Vec<String>>;
+    /// Removes the files of interrupted writes from a folder without objects. No list shows them.
+    fn remove_remains<'a>(&'a self, _folder: &'a str) -> Stored<'a, ()> {
+        Box::pin(async { Ok(()) })
+    }
     /// Makes what a folder needs before it takes a lock or a backup.
     fn prepare_backups(&self) -> Stored<'_, ()> {
         Box::pin(async { Ok(()) })

@@ -181,6 +181,10 @@ impl Objects for Store {
         Box::pin(ready(Store::children(self, folder)))
     }
 
+    fn remove_remains<'a>(&'a self, folder: &'a str) -> Stored<'a, ()> {
+        Box::pin(async { if Store::list(self, folder)?.is_empty() { self.delete_folder(folder) } else { Ok(()) } })
+    }
+
     fn prepare_backups(&self) -> Stored<'_, ()> {
         Box::pin(async {
             let Place::Folder(path) = Store::place(self) else { return Ok(()) };

@@ -48,6 +48,8 @@ impl Place {
         let folder = self.0.join("tiered").join(cluster).join("alive/1");
         fs::create_dir_all(&folder).unwrap();
         fs::write(folder.join("sign"), "0 0").unwrap();
+        // A kill during a write leaves such a file.
+        fs::write(folder.join("sign#1"), "").unwrap();
     }
 
     /// The birth numbers.
@@ -189,7 +191,8 @@ fn a_recovered_topic_has_its_offsets_and_only_whole_committed_transactions() {
 
     has(&place.run(Some(&new), "recover --topic orders --as again", 1), &["several clusters"]);
     has(&place.run(Some(&new), &format!("orphans --lost-cluster {birth} --delete"), 0), &["recovered yes"]);
-    assert!(!place.clusters().contains(&birth) && all(&new)[0][..3] == expected[0]);
+    assert!(!place.clusters().contains(&birth), "{:?}", contents(&place.0).keys());
+    assert!(all(&new)[0][..3] == expected[0]);
 }
 
 #[test]

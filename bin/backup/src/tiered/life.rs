@@ -78,7 +78,7 @@ impl<'a> Life<'a> {
         }
     }
 
-    /// Deletes the signs of a lost cluster, if they are all that it has left.
+    /// Deletes the signs and the half-written files of a lost cluster, if they are all that it has left.
     pub(super) async fn forget(&self) -> Result<()> {
         let (folder, signs) = (cluster_folder(self.birth), signs_folder(self.birth));
         for child in self.store.children(&folder).await?.iter().map(|name| format!("{folder}/{name}")) {
@@ -86,7 +86,8 @@ impl<'a> Life<'a> {
                 return Ok(());
             }
         }
-        Ok(self.store.delete(&Vec::from_iter(self.signs().await?.into_keys())).await?)
+        self.store.delete(&Vec::from_iter(self.signs().await?.into_keys())).await?;
+        Ok(self.store.remove_remains(&folder).await?)
     }
 }
 
