@@ -33,7 +33,7 @@ pub(super) fn check(view: &View<'_>, group: &str, configs: &[Asked<'_>]) -> Resu
     let present = own.get(DEAD_LETTER_TOPIC).map(String::as_str);
     let Some(topic) = new(DEAD_LETTER_TOPIC).or(present).filter(|topic| !topic.is_empty()) else { return Ok(()) };
     check_topic_name(topic).map_err(|message| Refusal::new(ErrorCode::InvalidConfig, message))?;
-    if topic.starts_with("__") || topic.starts_with(super::rights::SQL_PREFIX) || topic == SCHEMAS_TOPIC {
+    if topic.starts_with("__") || super::rights::is_of_server(topic) || topic == SCHEMAS_TOPIC {
         return Err(Refusal::new(
             ErrorCode::InvalidConfig,
             format!("{topic} is the name of an internal topic, which takes no dead letters."),

@@ -2,7 +2,7 @@
 //! This file has the encoding for both sides.
 //!
 //! ```text
-//! resource   the topic `_ottla-sql-SERVICE-commands`
+//! resource   the topic `_ottla-sql-SERVICE-commands` or `_ottla-connect-GROUP-commands`
 //! keys       `ottla.rights`, the user's name, and one key such as `READ orders` for each right on a topic
 //! settings   `ottla.rights` with the value `known` or `unknown` for the user; then the key of each right that the user lacks
 //! ```
@@ -21,10 +21,11 @@ use crate::security::{Identity, Operation, Proof, Requester, ResourceType};
 
 const KEY: &str = "ottla.rights";
 const KNOWN: &str = "known";
-/// The names of a SQL server's own topics begin so.
-pub(super) const SQL_PREFIX: &str = "_ottla-sql-";
-/// The start and the end of the name of a command topic.
-const COMMAND_TOPIC: (&str, &str) = (SQL_PREFIX, "-commands");
+
+/// Whether this is the name of an own topic of a SQL server or a Connect worker.
+pub(super) fn is_of_server(topic: &str) -> bool {
+    ["_ottla-sql-", "_ottla-connect-"].iter().any(|prefix| topic.starts_with(prefix))
+}
 
 /// An operation on the topic with this name.
 pub type Right = (Operation, String);
@@ -70,9 +71,10 @@ pub(super) fn answer(view: &View<'_>, resource: &Resources) -> Option<Result<Vec
 
 fn decide(view: &View<'_>, command_topic: &str, user: &str, rights: &[Text]) -> Result<Vec<Configs>, Refusal> {
     let may_write = |kind| view.allow(Operation::Write, kind, command_topic).is_ok();
-    let is_command_topic = command_topic.starts_with(COMMAND_TOPIC.0) && command_topic.ends_with(COMMAND_TOPIC.1);
+    let is_command_topic = is_of_server(command_topic) && command_topic.ends_with("-commands");
     if !is_command_topic || !may_write(ResourceType::Topic) || !may_write(ResourceType::TransactionalId) {
-        let message = "This needs WRITE on the command topic of a SQL server, and on the transactional id of that name.";
+        let message =
+            "This needs WRITE on the command topic of a SQL server or Connect worker, and on the transactional id of that name.";
         return Err(Refusal::new(ErrorCode::ClusterAuthorizationFailed, message));
     }
     let (access, identity) = (view.cluster.access(), Identity::user(user, Proof::Sasl));

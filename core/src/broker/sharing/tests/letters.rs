@@ -266,6 +266,7 @@ fn a_group_gets_only_a_topic_that_takes_letters_and_keeps_it() {
         ("__consumer_offsets", "internal"),
         ("_schemas", "internal"),
         ("_ottla-sql-default_-commands", "internal"),
+        ("_ottla-connect-workers-commands", "internal"),
         ("a b", "invalid"),
     ];
     let names_group =
