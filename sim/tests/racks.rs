@@ -50,3 +50,11 @@ fn a_site_is_rebuilt_although_the_survivor_heard_only_its_leader_during_a_move()
         assert_eq!(World::Heap.run_plan(&Plan::parse(&text).unwrap(), &Options::default()).unwrap().failure, None);
     }
 }
+
+/// In the first seed, a hint follows the copy at once. In the second, the only whole replica answers too late.
+#[test]
+fn a_slow_replica_keeps_no_foreign_batch_from_its_repair() {
+    for seed in [492_531, 579_438] {
+        assert_eq!(World::Madsim.run_plan(&draw_plan(seed), &Options::default()).unwrap().failure, None, "seed {seed}");
+    }
+}

@@ -225,3 +225,18 @@ fn a_repair_without_a_majority_warns_backups_too() {
     assert!(cluster.has_own(&swap));
     cluster.finish();
 }
+
+#[test]
+fn a_scrub_that_no_other_replica_answers_fails_and_is_made_up_later() {
+    let mut cluster = Cluster::with_other("swap-silent", 2);
+    let swap = cluster.swap_in("orders", 2);
+    cluster.start_with(0, &[&swap]);
+    // A replica compares only what it knows to be committed.
+    cluster.until("the partition has a leader", || cluster.kafka("kafka-get-offsets"));
+    cluster.brokers[1].signal("KILL");
+    cluster.brokers[1].exit_within(PATIENCE);
+    let scrub = "damage scrub --broker 1 --disks-only --patience-ms 2000";
+    cluster.until("the scrub names the cause", || cluster.fail(scrub).contains("were not compared"));
+    cluster.brokers[1].start_again();
+    cluster.wait_for_record();
+}

@@ -10,6 +10,7 @@
 //! place          topic  partition  position  bytes  offset  offset_end  is_lost  is_offline  path
 //! full           path of a data folder
 //! crowded
+//! uncompared     count
 //! ```
 //!
 //! The documentation of a place is its refusal. The path of an object of tiered storage begins with `remote:`. If such a place is not
@@ -26,6 +27,7 @@ use core::str::FromStr;
 const KEY: &str = "ottla.damage";
 const FULL: &str = "full";
 const CROWDED: &str = "crowded";
+const UNCOMPARED: &str = "uncompared";
 pub(crate) const REMOTE_PATH: &str = "remote:";
 
 /// A topic and the number of one of its partitions.
@@ -225,6 +227,18 @@ pub(crate) fn full_folder_row(path: &str) -> Configs {
 #[doc(hidden)]
 pub fn full_folders(rows: &[Configs]) -> impl Iterator<Item = &str> {
     rows.iter().filter(|row| row.name.as_str() == FULL).filter_map(|row| row.value.as_deref())
+}
+
+/// The row for so many replicas that wait for enough others to compare themselves with.
+pub(crate) fn uncompared_row(count: usize) -> Option<Configs> {
+    (count > 0).then(|| Configs { name: UNCOMPARED.into(), value: Some(count.to_string().into()), ..Configs::default() })
+}
+
+/// The number of such replicas, from the settings of a response.
+#[doc(hidden)]
+#[must_use]
+pub fn uncompared(rows: &[Configs]) -> usize {
+    rows.iter().filter(|row| row.name.as_str() == UNCOMPARED).find_map(|row| row.value.as_deref()?.parse().ok()).unwrap_or(0)
 }
 
 /// The row which says that the settings of all brokers have no room for a record of a foreign batch.

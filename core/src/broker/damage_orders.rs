@@ -4,7 +4,7 @@ use super::Broker;
 use super::shards::{HealingPart, Part, Report};
 use crate::api::ReplyTo;
 use crate::api::View;
-use crate::api::damage::{DamageOrder, DamageReport, DamagedPlace, PartitionName, crowded_row, full_folder_row};
+use crate::api::damage::{DamageOrder, DamageReport, DamagedPlace, PartitionName, crowded_row, full_folder_row, uncompared_row};
 use crate::api::describe_configs::BROKER;
 use crate::controller::Refusal;
 use crate::disk::Folder;
@@ -39,6 +39,10 @@ pub(super) struct DamagePart {
 }
 
 impl DamagePart {
+    pub(super) fn refused(refusal: Refusal) -> DamagePart {
+        DamagePart { places: Err(refusal), healing: HealingPart::default() }
+    }
+
     pub(super) fn join(&mut self, other: DamagePart) {
         self.healing = self.healing.join(other.healing);
         match (&mut self.places, other.places) {
@@ -55,7 +59,7 @@ impl DamagePart {
         }
     }
 
-    pub(super) fn into_report(self) -> Result<DamageReport, Refusal> {
+    fn into_report(self) -> Result<DamageReport, Refusal> {
         let totals = self.healing.totals();
         let pass = totals.scrubbing.or(totals.scrubbed).unwrap_or_default();
         Ok(DamageReport {
@@ -113,16 +117,18 @@ impl Broker {
         if reply.is_part() {
             self.report(Report::Part(reply, Part::Damage(Box::new(part))));
         } else {
-            reply.answer(&self.damage_response(part.into_report(), folders), out);
+            reply.answer(&self.damage_response(part, folders), out);
         }
     }
 
-    pub(super) fn damage_response(&self, report: Result<DamageReport, Refusal>, folders: &[Folder]) -> DescribeConfigsResponse {
+    pub(super) fn damage_response(&self, part: DamagePart, folders: &[Folder]) -> DescribeConfigsResponse {
         let mut result = Results { resource_type: BROKER, ..Results::default() };
-        match report {
+        let uncompared = part.healing.totals().uncompared();
+        match part.into_report() {
             Ok(report) => {
                 result.configs = report.encode().into_iter().chain(self.full_folders(folders).map(full_folder_row)).collect();
                 result.configs.extend((!self.has_room_for_findings()).then(crowded_row));
+                result.configs.extend(uncompared_row(uncompared));
             }
             Err(refusal) => (result.error_code, result.error_message) = (refusal.code.code(), Some(refusal.message.into())),
         }

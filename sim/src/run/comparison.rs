@@ -14,6 +14,8 @@ use ottla_core::ids::LogId;
 
 /// The first level at which replicas compare their batches.
 const LEVEL: u16 = 6;
+/// After so many microseconds, a comparison no longer waits for an answer.
+const SILENCE_US: u64 = 3_000_000;
 
 impl Run {
     /// Runs the phase, if the plan asks for it.
@@ -53,7 +55,8 @@ impl Run {
         if let Some(node) = flipped {
             self.cluster.flip_entry(node, log_id, index);
             // The foreign batch may be the first answer for a while, and for longer than a repair waits.
-            self.cluster.pause(others[0], dice.log_between(1_000, 3_000_000));
+            let pause_us = dice.log_between(1_000, 3_000_000);
+            self.cluster.pause(others[0], pause_us + if dice.chance(1, 8) { SILENCE_US } else { 0 });
         }
         let has_ended = self.scrub_all();
 
@@ -87,8 +90,10 @@ impl Run {
         let passes: Vec<u64> =
             (0..self.cluster.shape.brokers).filter_map(|node| Some(self.cluster.broker_mut(node)?.scrub_now())).collect();
         move |run: &Run| {
-            let has_ended =
-                |(broker, pass): (&Broker, &u64)| broker.healing_totals().scrubbed.is_some_and(|it| it.number >= *pass);
+            let has_ended = |(broker, pass): (&Broker, &u64)| {
+                let totals = broker.healing_totals();
+                totals.scrubbed.is_some_and(|it| it.number >= *pass) && totals.uncompared() == 0
+            };
             run.brokers().zip(&passes).all(has_ended)
         }
     }

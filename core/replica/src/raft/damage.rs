@@ -107,6 +107,7 @@ pub struct HealingTotals {
     pub bytes_scrubbed: u64,
     /// Replicas that are being checked or repaired, or have lost records.
     pub replicas_damaged: usize,
+    pub(crate) uncompared: usize,
     /// The running pass of the scrubber.
     pub scrubbing: Option<ScrubPass>,
     /// Its last complete pass.
@@ -141,6 +142,12 @@ fn join_passes(one: ScrubPass, other: ScrubPass) -> ScrubPass {
 }
 
 impl HealingTotals {
+    /// The number of replicas that wait for enough others to compare themselves with.
+    #[doc(hidden)]
+    pub fn uncompared(&self) -> usize {
+        self.uncompared
+    }
+
     /// Adds the counters of another shard.
     #[doc(hidden)]
     #[must_use]
@@ -153,6 +160,7 @@ impl HealingTotals {
             copies: self.copies + other.copies,
             bytes_scrubbed: self.bytes_scrubbed + other.bytes_scrubbed,
             replicas_damaged: self.replicas_damaged + other.replicas_damaged,
+            uncompared: self.uncompared + other.uncompared,
 
             scrubbing: self.scrubbing.or(other.scrubbing).map(|_| join_passes(newest(self), newest(other))),
             scrubbed: self.scrubbed.zip(other.scrubbed).map(|(one, two)| join_passes(one, two)),

@@ -68,7 +68,7 @@ impl Broker {
         if let Ask::AtOnce(AtOnce::DescribeConfigs(asked)) = &request.ask
             && let Some(Err(refusal)) = DamageOrder::of(asked).map(|order| self.admit_damage_order(now, reply, &order))
         {
-            return reply.answer(&self.damage_response(Err(refusal), &folders), out);
+            return reply.answer(&self.damage_response(DamagePart::refused(refusal), &folders), out);
         }
         let gathering = Gathering { reply, missing, order, folders, joined: None };
         self.control.hub.gatherings.insert((reply.connection, reply.number), gathering);
@@ -145,7 +145,7 @@ impl Broker {
         match gatherings.remove(&key) {
             Some(Gathering { reply, order, joined: Some(Part::Answer(answer)), .. }) => answer.send(&order, reply, out),
             Some(Gathering { reply, folders, joined: Some(Part::Damage(damage)), .. }) => {
-                reply.answer(&self.damage_response(damage.into_report(), &folders), out);
+                reply.answer(&self.damage_response(*damage, &folders), out);
             }
             other => unreachable!("{other:?} has just got its last part"),
         }

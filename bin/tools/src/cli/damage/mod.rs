@@ -78,7 +78,7 @@ impl DamageCommand {
             DamageCommand::List(brokers) => brokers
                 .show(false, |client, ids, _| ask_all(client, ids, &DamageOrder::List(None)))
                 .inspect(|_| eprintln!("{ONLY_KNOWN}")),
-            DamageCommand::Scrub(brokers) => brokers.show(!brokers.disks_only, scrub::scrub),
+            DamageCommand::Scrub(brokers) => scrub::run(&brokers),
             DamageCommand::GiveUp(give_up) => give_up.run().map(|()| ExitCode::SUCCESS),
         }
     }

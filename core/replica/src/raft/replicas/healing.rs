@@ -145,7 +145,11 @@ impl Replicas {
 
     /// Counters of repairs, and the state of the scrubber.
     pub fn healing_totals(&self) -> HealingTotals {
-        HealingTotals { replicas_damaged: self.damaged_logs().count(), ..self.healing.totals }
+        HealingTotals {
+            replicas_damaged: self.damaged_logs().count(),
+            uncompared: self.healing.comparing.owed(),
+            ..self.healing.totals
+        }
     }
 
     /// Takes the steps of repairs and scrubs, for the operator.

@@ -8,6 +8,8 @@
 //! Each replica judges only itself. A batch for which a majority has another CRC is *foreign*: the log treats it as a hole. A
 //! difference without a majority is a *tie*: the replica reports it, changes nothing, and asks again later.
 //!
+//! If silent replicas leave too few answers for a majority, the rest of the comparison is *owed*, and is tried again and again.
+//!
 //! A shard has one open question, which takes one read of each replica at most.
 
 use super::Replicas;
@@ -35,6 +37,8 @@ const ANSWER_MS: u64 = 3_000;
 const SILENCE_MS: u64 = 30_000;
 /// The first and the longest pause between two looks at a tie, in milliseconds. Each is twice as long as the one before.
 const TIE_PAUSE_MS: (u64, u64) = (250, 8_000);
+/// Milliseconds from a comparison that has too few answers to the next try at an owed one.
+const OWED_PAUSE_MS: u64 = 1_000;
 /// At most so many comparisons wait. The next pass of the scrubber makes up for further ones.
 const TASKS_MAX: usize = 256;
 
@@ -63,6 +67,7 @@ struct Task {
     entries: Range<Index>,
     has_hinted: bool,
     has_found: bool,
+    was_owed: bool,
 }
 
 /// A question that waits for answers, and then for this replica's own checksums.
@@ -97,6 +102,10 @@ pub(super) struct Comparing {
     questions: u64,
     ties: SortedMap<LogId, Tie>,
     silent: SortedMap<BrokerId, Instant>,
+    owed: SortedMap<LogId, Task>,
+    /// When the next owed comparison begins, and the log of the last one. They take turns.
+    owed_at: Instant,
+    last_owed: Option<LogId>,
     /// The newest questions of the other brokers.
     pub asked: SortedMap<(BrokerId, LogId), Question>,
     differences: u64,
@@ -118,7 +127,37 @@ impl Comparing {
     }
 
     pub(super) fn is_due(&self, now: Instant) -> bool {
-        self.all_tasks().next().is_some() || self.ties.values().any(|tie| tie.due <= now)
+        self.all_tasks().next().is_some()
+            || self.ties.values().any(|tie| tie.due <= now)
+            || !self.owed.is_empty() && self.owed_at <= now
+    }
+
+    /// The number of comparisons that have lacked answers, and have not been completed since.
+    pub(super) fn owed(&self) -> usize {
+        self.owed.len() + self.all_tasks().filter(|task| task.was_owed).count()
+    }
+
+    /// Keeps the rest of a comparison for later, together with what its log owes already.
+    fn owe(&mut self, now: Instant, task: &Task) {
+        self.owed_at = now.plus_ms(OWED_PAUSE_MS);
+        let anew = || Task { reason: Reason::Scrub, has_hinted: false, was_owed: true, ..task.clone() };
+        let owed = self.owed.entry(task.log_id).or_insert_with(anew);
+        owed.files = owed.files.or(task.files).map(|_| Offset(0));
+        owed.entries = owed.entries.start.min(task.entries.start)..owed.entries.end.max(task.entries.end);
+        if task.reason == Reason::Unhashed {
+            owed.reason = Reason::Unhashed;
+        }
+    }
+
+    /// Begins an owed comparison, if it is time.
+    fn take_up_owed(&mut self, now: Instant) -> bool {
+        if now < self.owed_at || !self.tasks.is_empty() {
+            return false;
+        }
+        let later = self.last_owed.and_then(|last| self.owed.range(last..).map(|(log_id, _)| *log_id).find(|it| *it != last));
+        self.last_owed = later.or_else(|| self.owed.keys().next().copied());
+        self.tasks.extend(self.last_owed.and_then(|log_id| self.owed.remove(&log_id)));
+        !self.tasks.is_empty()
     }
 
     /// Has all ties looked at before further logs, because the operator may have repaired them.
@@ -156,6 +195,7 @@ impl Comparing {
         self.tasks.retain(|task| task.log_id != log_id);
         self.asking.take_if(|asking| asking.task.log_id == log_id);
         self.ties.remove(&log_id);
+        self.owed.remove(&log_id);
     }
 }
 
@@ -183,7 +223,7 @@ impl Replicas {
     pub(super) fn compare(&mut self, log_id: LogId, reason: Reason, files: Option<Offset>, entries: Range<Index>) -> bool {
         let Some(log) = self.comparable_log(log_id).filter(|_| self.may_compare(log_id)) else { return false };
         let entries = entries.start..entries.end.min(Index(log.settled().0 + 1));
-        let task = Task { log_id, reason, files, entries, has_hinted: false, has_found: false };
+        let task = Task { log_id, reason, files, entries, has_hinted: false, has_found: false, was_owed: false };
         let tasks = &mut self.healing.comparing.tasks;
         if tasks.len() < TASKS_MAX && !tasks.contains(&task) {
             tasks.push_back(task);
@@ -245,7 +285,9 @@ impl Replicas {
     fn ask_next(&mut self, now: Now) -> bool {
         let (comparing, may_read) = (&mut self.healing.comparing, self.healing.scrubber.may_read(now.monotonic));
         let at = comparing.tasks.iter().position(|task| may_read || !matches!(task.reason, Reason::Scrub | Reason::Unhashed));
-        let Some(mut task) = at.and_then(|at| comparing.tasks.remove(at)) else { return self.look_at_tie(now) };
+        let Some(mut task) = at.and_then(|at| comparing.tasks.remove(at)) else {
+            return self.look_at_tie(now) || self.healing.comparing.take_up_owed(now.monotonic);
+        };
         let (log_id, me) = (task.log_id, self.config.broker);
         let Some((log, members)) = self.comparable_log(log_id).zip(self.repair_members(log_id)) else {
             self.finish(task);
@@ -354,6 +396,12 @@ impl Replicas {
         if let Some((place, other)) = tie {
             let due = now.monotonic.plus_ms(TIE_PAUSE_MS.0);
             self.healing.comparing.ties.entry(log_id).or_insert(Tie { place, other, looks: 1, due });
+        }
+        // A replica with a damaged batch has no vote for it.
+        let voters = 1 + said().filter(|(_, answer)| !answer.sums.contains(&0)).count();
+        if said().count() < answers.len() && voters < needed && !matches!(task.reason, Reason::OtherHash(_)) {
+            self.healing.comparing.owe(now.monotonic, &task);
+            return self.finish(task);
         }
         if task.files.is_none() {
             task.entries.start = if end > task.entries.start { end } else { task.entries.end };
