@@ -24,7 +24,9 @@ pub(super) fn run(brokers: &Brokers) -> Result<ExitCode, Failed> {
     })?;
     if uncompared > 0 {
         let remedy = "see `ottla cluster status`, and scrub again";
-        return Err(Failed(format!("{uncompared} replica(s) were not compared, because too few of the others answer; {remedy}")));
+        return Err(Failed(format!(
+            "{uncompared} replica(s) were not compared yet, because the others were silent or behind; {remedy}"
+        )));
     }
     Ok(code)
 }
@@ -46,16 +48,22 @@ fn look(client: &mut Client, brokers: &[i32]) -> Result<(Reports, usize), Failed
 /// Adds the work of each broker to `report`. Returns a last [`look`].
 fn scrub(client: &mut Client, brokers: &[i32], report: &mut Report) -> Result<(Reports, usize), Failed> {
     let before = ask_all(client, brokers, &DamageOrder::List(None))?;
-    let mut open = brokers.to_vec();
+    let (mut open, mut first) = (brokers.to_vec(), None);
     for _ in 0..PASSES {
         let begun = ask_all(client, &open, &DamageOrder::Scrub)?;
-        let ended = wait(client, &open, &begun)?;
+        let ended = wait(client, &open, &begun, false)?;
         open.retain(|id| !is_repairing(&ended[id]) && (is_repairing(&begun[id]) || ended[id].found > begun[id].found));
+        first.get_or_insert(begun);
     }
     if let Some(id) = open.first() {
         return Err(Failed(format!("broker {id} has found new damage in each of {PASSES} passes; test its disk and its memory")));
     }
-    let (mut after, uncompared) = look(client, brokers)?;
+    let (mut after, mut uncompared) = look(client, brokers)?;
+    // With damage, the command fails in any case.
+    if let Some(first) = first.filter(|_| uncompared > 0 && after.values().all(|it| it.replicas.is_empty())) {
+        wait(client, brokers, &first, true)?;
+        (after, uncompared) = look(client, brokers)?;
+    }
     // The scrub of remote records follows, and an object may be back by then.
     after.values_mut().for_each(|report| report.places.retain(|place| !(place.is_remote() && place.is_lost)));
     let mut section = Section::new("brokers", &["broker", "bytes checked", "places found", "bytes repaired"]);
@@ -72,8 +80,8 @@ fn is_repairing(report: &DamageReport) -> bool {
     report.places.iter().any(|place| !place.is_lost && !place.is_remote()) || unplaced(report).next().is_some()
 }
 
-/// Waits until the passes have ended, and the repairs and comparisons have ended or stand still.
-fn wait(client: &mut Client, brokers: &[i32], begun: &Reports) -> Result<Reports, Failed> {
+/// Waits until the passes have ended, and the repairs have ended or stand still.
+fn wait(client: &mut Client, brokers: &[i32], begun: &Reports, awaits_comparisons: bool) -> Result<Reports, Failed> {
     let (mut last, mut moved_at, mut shown_at) = ((Vec::new(), 0), Instant::now(), Instant::now());
     loop {
         let (now, uncompared) = look(client, brokers)?;
@@ -91,7 +99,7 @@ fn wait(client: &mut Client, brokers: &[i32], begun: &Reports) -> Result<Reports
         let is_stuck = moved_at.elapsed() > client.patience();
         match brokers.iter().copied().find(is_reading) {
             Some(id) if is_stuck => return Err(Failed(format!("the scrub of broker {id} makes no progress; see its log"))),
-            None if is_stuck || uncompared == 0 && !now.values().any(is_repairing) => return Ok(now),
+            None if is_stuck || (uncompared == 0 || !awaits_comparisons) && !now.values().any(is_repairing) => return Ok(now),
             Some(_) | None => {}
         }
         if shown_at.elapsed() >= PROGRESS_EVERY {

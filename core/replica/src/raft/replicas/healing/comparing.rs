@@ -8,7 +8,7 @@
 //! Each replica judges only itself. A batch for which a majority has another CRC is *foreign*: the log treats it as a hole. A
 //! difference without a majority is a *tie*: the replica reports it, changes nothing, and asks again later.
 //!
-//! If silent replicas leave too few answers for a majority, the rest of the comparison is *owed*, and is tried again and again.
+//! If too few replicas can answer, the rest of the comparison is *owed*, and is tried again and again.
 //!
 //! A shard has one open question, which takes one read of each replica at most.
 
@@ -102,10 +102,11 @@ pub(super) struct Comparing {
     questions: u64,
     ties: SortedMap<LogId, Tie>,
     silent: SortedMap<BrokerId, Instant>,
-    owed: SortedMap<LogId, Task>,
-    /// When the next owed comparison begins, and the log of the last one. They take turns.
+    /// By log, and by whether the task has to read all its batches.
+    owed: SortedMap<(LogId, bool), Task>,
+    /// When the next owed comparison begins, and the key of the last one. They take turns.
     owed_at: Instant,
-    last_owed: Option<LogId>,
+    last_owed: Option<(LogId, bool)>,
     /// The newest questions of the other brokers.
     pub asked: SortedMap<(BrokerId, LogId), Question>,
     differences: u64,
@@ -140,13 +141,12 @@ impl Comparing {
     /// Keeps the rest of a comparison for later, together with what its log owes already.
     fn owe(&mut self, now: Instant, task: &Task) {
         self.owed_at = now.plus_ms(OWED_PAUSE_MS);
-        let anew = || Task { reason: Reason::Scrub, has_hinted: false, was_owed: true, ..task.clone() };
-        let owed = self.owed.entry(task.log_id).or_insert_with(anew);
+        let is_unhashed = task.reason == Reason::Unhashed;
+        let reason = if is_unhashed { Reason::Unhashed } else { Reason::Scrub };
+        let anew = || Task { reason, has_hinted: false, was_owed: true, ..task.clone() };
+        let owed = self.owed.entry((task.log_id, is_unhashed)).or_insert_with(anew);
         owed.files = owed.files.or(task.files).map(|_| Offset(0));
         owed.entries = owed.entries.start.min(task.entries.start)..owed.entries.end.max(task.entries.end);
-        if task.reason == Reason::Unhashed {
-            owed.reason = Reason::Unhashed;
-        }
     }
 
     /// Begins an owed comparison, if it is time.
@@ -154,9 +154,9 @@ impl Comparing {
         if now < self.owed_at || !self.tasks.is_empty() {
             return false;
         }
-        let later = self.last_owed.and_then(|last| self.owed.range(last..).map(|(log_id, _)| *log_id).find(|it| *it != last));
+        let later = self.last_owed.and_then(|last| self.owed.range(last..).map(|(key, _)| *key).find(|it| *it != last));
         self.last_owed = later.or_else(|| self.owed.keys().next().copied());
-        self.tasks.extend(self.last_owed.and_then(|log_id| self.owed.remove(&log_id)));
+        self.tasks.extend(self.last_owed.and_then(|key| self.owed.remove(&key)));
         !self.tasks.is_empty()
     }
 
@@ -195,8 +195,17 @@ impl Comparing {
         self.tasks.retain(|task| task.log_id != log_id);
         self.asking.take_if(|asking| asking.task.log_id == log_id);
         self.ties.remove(&log_id);
-        self.owed.remove(&log_id);
+        self.owed.retain(|_, task| task.log_id != log_id);
     }
+}
+
+/// Whether later answers may say more: no other replica has the batches yet, or silent ones are needed for a majority.
+fn lacks_answers(answers: &SortedMap<BrokerId, Option<Sums>>, own: &[Summed]) -> bool {
+    let is_whole = |own: &Summed| own.as_ref().is_some_and(|(_, sum)| *sum != 0);
+    let has_gap = |answer: &Sums| answer.sums.iter().zip(own).any(|(its, own)| *its == 0 && is_whole(own));
+    let heard = || answers.values().flatten().filter(|answer| answer.until != Index(u64::MAX));
+    let needed = if answers.values().any(Option::is_none) { majority(answers.len() + 1) - 1 } else { 1 };
+    heard().count() < answers.len() && heard().filter(|answer| !has_gap(answer)).count() < needed
 }
 
 impl Replicas {
@@ -397,9 +406,7 @@ impl Replicas {
             let due = now.monotonic.plus_ms(TIE_PAUSE_MS.0);
             self.healing.comparing.ties.entry(log_id).or_insert(Tie { place, other, looks: 1, due });
         }
-        // A replica with a damaged batch has no vote for it.
-        let voters = 1 + said().filter(|(_, answer)| !answer.sums.contains(&0)).count();
-        if said().count() < answers.len() && voters < needed && !matches!(task.reason, Reason::OtherHash(_)) {
+        if lacks_answers(&answers, &own) && !matches!(task.reason, Reason::OtherHash(_)) {
             self.healing.comparing.owe(now.monotonic, &task);
             return self.finish(task);
         }
