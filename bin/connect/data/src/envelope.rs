@@ -1,11 +1,46 @@
 //! Debezium's change events, as sinks read them.
 
-use crate::{Data, DataError, Schema, Value};
+use crate::limits::PLACEHOLDER_BYTES_MAX;
+use crate::{Data, DataError, Header, Record, Schema, Value};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use bigdecimal::num_bigint::BigInt;
+use std::sync::LazyLock;
 
 /// What Debezium writes by default for a large value that an update did not change.
 pub const PLACEHOLDER: &str = "__debezium_unavailable_value";
+
+/// The name of a header begins so, and ends with its record's placeholder. Unlike a value, a name needs no converter.
+const LABEL: &str = "__ottla.placeholder:";
+
+/// What a record tells about the placeholders in it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Omissions {
+    /// Each value is data.
+    None,
+    /// Its source has named the placeholder.
+    Named(String),
+    /// It may have the placeholder of the sink's settings.
+    Possible,
+    /// It is an insert, which has none, or a change of a key that has lost its headers.
+    Doubtful,
+}
+
+impl Omissions {
+    /// Reads a record before any transform, and removes the header of [`Placeholder::label`].
+    pub fn take(record: &mut Record) -> Omissions {
+        if let Some(index) = record.headers.iter().position(|header| header.name.starts_with(LABEL)) {
+            let setting = record.headers.remove(index).name[LABEL.len()..].to_owned();
+            if setting.len() <= PLACEHOLDER_BYTES_MAX {
+                return if setting.is_empty() { Omissions::None } else { Omissions::Named(setting) };
+            }
+        }
+        match record.value.value.get_str("op").filter(|_| matches!(Change::of(&record.value), Ok(Change::Upsert(_)))) {
+            Some("r") => Omissions::None,
+            Some("c") if record.headers.iter().all(|header| header.name != "__debezium.oldkey") => Omissions::Doubtful,
+            Some(_) | None => Omissions::Possible,
+        }
+    }
+}
 
 /// What the value of a record asks of a sink.
 #[derive(Clone, Debug, PartialEq)]
@@ -64,6 +99,7 @@ pub(crate) fn has_envelope_schema(data: &Data) -> bool {
 /// The forms that the placeholder takes in columns of different types.
 #[derive(Clone, Debug)]
 pub struct Placeholder {
+    setting: String,
     bytes: Vec<u8>,
     /// As a string, as bytes in JSON without a schema, and as an `hstore` in JSON.
     texts: [String; 3],
@@ -80,7 +116,8 @@ impl Placeholder {
         let text = String::from_utf8_lossy(&bytes).into_owned();
         let hstore = crate::json::text(&Value::Map([(Value::string(&text), Value::string(&text))].into()));
         let digits = BigInt::from_signed_bytes_be(&bytes).to_string();
-        Placeholder { digits, texts: [text, BASE64_STANDARD.encode(&bytes), hstore], uuid: uuid_of_name(&bytes), bytes }
+        let texts = [text, BASE64_STANDARD.encode(&bytes), hstore];
+        Placeholder { setting: setting.to_owned(), digits, texts, uuid: uuid_of_name(&bytes), bytes }
     }
 
     /// Its form in a column of bytes. An array of numbers has one for each byte.
@@ -99,6 +136,25 @@ impl Placeholder {
     #[must_use]
     pub fn uuid(&self) -> &str {
         &self.uuid
+    }
+
+    /// Tells sinks in a header that a change event `has_placeholder`, or that its data only looks so.
+    pub fn label(&self, event: &mut Record, has_placeholder: bool) {
+        static DEFAULT: LazyLock<Placeholder> = LazyLock::new(|| Placeholder::new(PLACEHOLDER));
+        let mut rows = ["after", "before"].into_iter().filter_map(|name| event.value.value.get(name));
+        if rows.any(|row| self.is_within(row) || (self.setting != PLACEHOLDER && DEFAULT.is_within(row))) {
+            let setting = if has_placeholder { &self.setting } else { "" };
+            event.headers.push(Header::new(&[LABEL, setting].concat(), Data::default()));
+        }
+    }
+
+    /// Whether a value or any part of it is the placeholder.
+    #[must_use]
+    pub fn is_within(&self, value: &Value) -> bool {
+        self.matches(value)
+            || matches!(value, Value::Struct(row) if row.values().iter().any(|value| self.is_within(value)))
+            || value.entries().iter().any(|(_, value)| self.is_within(value))
+            || value.items().iter().any(|value| self.is_within(value))
     }
 
     /// Whether the value of a column is the placeholder.

@@ -31,3 +31,5 @@ impl Allowance {
         if self.0 > VALUES_MAX { Err(crate::DataError(format!("it has more than {VALUES_MAX} values"))) } else { Ok(()) }
     }
 }
+/// A sink takes a longer placeholder only from its settings, and not from a header.
+pub const PLACEHOLDER_BYTES_MAX: usize = 1000;

@@ -1,55 +1,63 @@
 //! [`Unchanged`]: finds the placeholders of large values that an update has not changed. No sink stores one.
 
 use crate::quoted;
-use ottla_connect_data::envelope::{Change, PLACEHOLDER, Placeholder};
-use ottla_connect_data::{DataError, Record, Settings, Value};
-use std::sync::LazyLock;
+use ottla_connect_data::envelope::{Omissions, PLACEHOLDER, Placeholder};
+use ottla_connect_data::{DataError, Settings, Value};
+use ottla_connect_runtime::SinkRecord;
+use std::rc::Rc;
 
 const REMEDY: &str = "In the source database, run ALTER TABLE … REPLICA IDENTITY FULL. \
     If the value only looks like the placeholder, set a private unavailable.value.placeholder in source and sinks";
 
-pub(crate) struct Unchanged {
+struct Forms {
     placeholder: Placeholder,
     /// The placeholder within JSON that no converter has read.
-    in_json: Option<String>,
+    in_json: String,
+}
+
+/// The default is for rows in which each value is data, such as those of a target.
+#[derive(Clone, Default)]
+pub(crate) struct Unchanged {
+    forms: Option<Rc<Forms>>,
+    /// Whether the placeholder could also be data, so that a sink can neither store nor skip it.
+    is_doubtful: bool,
 }
 
 impl Unchanged {
     pub fn read(settings: &mut Settings) -> Unchanged {
-        let text = settings.text("unavailable.value.placeholder", PLACEHOLDER);
-        Unchanged { placeholder: Placeholder::new(&text), in_json: Some(format!(":\"{text}\"")) }
+        Unchanged::new(&settings.text("unavailable.value.placeholder", PLACEHOLDER))
     }
 
-    /// For rows in which each value is data, such as those of a target.
-    pub fn none() -> &'static Unchanged {
-        static NONE: LazyLock<Unchanged> = LazyLock::new(|| Unchanged { placeholder: Placeholder::new(""), in_json: None });
-        &NONE
+    fn new(text: &str) -> Unchanged {
+        let forms = Forms { placeholder: Placeholder::new(text), in_json: format!(":\"{text}\"") };
+        Unchanged { forms: Some(Rc::new(forms)), is_doubtful: false }
     }
 
-    /// A copied or inserted row lacks no value. But a create with an old key comes from an update.
-    pub fn of(&self, record: &Record) -> &Unchanged {
-        let is_whole = matches!(record.value.value.get_str("op"), Some("r" | "c"))
-            && record.headers.iter().all(|header| header.name != "__debezium.oldkey")
-            && matches!(Change::of(&record.value), Ok(Change::Upsert(_)));
-        if is_whole { Unchanged::none() } else { self }
+    /// What a record tells outweighs the settings.
+    pub fn of(&self, record: &SinkRecord) -> Unchanged {
+        match &record.omissions {
+            Omissions::None => Unchanged::default(),
+            Omissions::Named(text) => Unchanged::new(text),
+            Omissions::Possible => self.clone(),
+            Omissions::Doubtful => Unchanged { is_doubtful: true, ..self.clone() },
+        }
     }
 
     /// Whether a field is the placeholder. A sink can't leave a part of a field alone, so one further down is an error.
     pub fn is_field(&self, value: &Value) -> Result<bool, DataError> {
-        if self.placeholder.matches(value) { Ok(true) } else { refuse_if(self.is_within(value)).map(|()| false) }
+        let Some(Forms { placeholder, .. }) = self.forms.as_deref() else { return Ok(false) };
+        if placeholder.matches(value) && !self.is_doubtful {
+            Ok(true)
+        } else {
+            refuse_if(placeholder.is_within(value)).map(|()| false)
+        }
     }
 
     /// Fails if a value that is stored as a whole has a placeholder.
     pub fn check_whole(&self, value: &Value) -> Result<(), DataError> {
+        let Some(Forms { placeholder, in_json }) = self.forms.as_deref() else { return Ok(()) };
         let text = value.as_str().or_else(|| str::from_utf8(value.as_bytes()?).ok());
-        refuse_if(self.is_within(value) || text.zip(self.in_json.as_ref()).is_some_and(|(text, form)| text.contains(form)))
-    }
-
-    fn is_within(&self, value: &Value) -> bool {
-        self.placeholder.matches(value)
-            || matches!(value, Value::Struct(row) if row.values().iter().any(|value| self.is_within(value)))
-            || matches!(value, Value::Map(entries) if entries.iter().any(|(_, value)| self.is_within(value)))
-            || matches!(value, Value::Array(items) if items.iter().any(|value| self.is_within(value)))
+        refuse_if(placeholder.is_within(value) || text.is_some_and(|text| text.contains(in_json)))
     }
 }
 

@@ -14,6 +14,7 @@ use crate::pipeline::Pipeline;
 use crate::{Access, Counters, Error, Io, Mutant, Result};
 use ottla_client_core::offsets::{Committed, Committer};
 use ottla_connect_data::Record;
+use ottla_connect_data::envelope::Omissions;
 use std::collections::BTreeSet;
 
 const PUT: &str = "TASK_PUT";
@@ -157,7 +158,7 @@ impl Delivery<'_> {
 
     /// Adds the size of the record to `total`.
     async fn convert(&mut self, Original { at, offset, raw }: &Original, total: &mut usize) -> Result<Fate> {
-        let decoded = self.pipeline.convert(self.io, |pipeline| pipeline.decode(at, *offset, raw)).await?;
+        let mut decoded = self.pipeline.convert(self.io, |pipeline| pipeline.decode(at, *offset, raw)).await?;
         let bytes = decoded.as_ref().map_or(0, Record::expanded_bytes);
         if bytes > EXPANDED_BYTES_MAX {
             let reason = format!("with the names and scales of its schema, it has more than {EXPANDED_BYTES_MAX} bytes");
@@ -165,8 +166,9 @@ impl Delivery<'_> {
         }
         *total += bytes;
         let incarnation = self.position.incarnations.get(at.topic.as_str()).copied().unwrap_or(0);
+        let omissions = decoded.as_mut().map_or(Omissions::None, Omissions::take);
         Ok(match decoded.and_then(|record| self.pipeline.transform(self.io, record)) {
-            Ok(Some(record)) => Fate::Pending(SinkRecord { record, at: at.clone(), offset: *offset, incarnation }),
+            Ok(Some(record)) => Fate::Pending(SinkRecord { record, omissions, at: at.clone(), offset: *offset, incarnation }),
             Ok(None) => Fate::Filtered,
             Err(fault) => Fate::Bad(fault),
         })

@@ -16,6 +16,7 @@ pub(crate) mod task;
 use crate::{Findings, Io, Work};
 use ottla_client_core::TopicPartition;
 use ottla_connect_data::Record;
+use ottla_connect_data::envelope::Omissions;
 
 /// A sink with its settings.
 pub trait SinkConnector {
@@ -68,6 +69,8 @@ pub enum Keeping {
 pub struct SinkRecord {
     /// A transform may have changed its topic.
     pub record: Record,
+    /// What it has told about its placeholders before the transforms.
+    pub omissions: Omissions,
     /// Where it was read. A dead letter has the place of its original.
     pub at: TopicPartition,
     /// Its offset there.

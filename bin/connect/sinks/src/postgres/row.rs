@@ -80,7 +80,7 @@ impl Options {
         if operation == Operation::Truncate {
             return Ok(Some(row));
         }
-        let unchanged = self.unchanged.of(record);
+        let unchanged = &self.unchanged.of(read);
         let key = self.key(read, &after)?;
         for (name, data) in &key {
             unchanged.check_whole(&data.value)?;

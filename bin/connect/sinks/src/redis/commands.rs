@@ -4,7 +4,8 @@ use super::connection::Commands;
 use super::options::{Kind, Options};
 use crate::document::{Cell, Content, Document, Edit, Encoding, row_after};
 use crate::key;
-use ottla_connect_data::{DataError, Record};
+use ottla_connect_data::DataError;
+use ottla_connect_runtime::SinkRecord;
 
 /// The start of the keys of all checkpoints.
 pub(super) const RESERVED: &str = "_ottla-connect:";
@@ -28,32 +29,32 @@ impl Options {
         Ok(key)
     }
 
-    pub fn edit(&self, index: usize, record: &Record) -> Result<Option<Edit<Key>>, DataError> {
+    pub fn edit(&self, index: usize, read @ SinkRecord { record, .. }: &SinkRecord) -> Result<Option<Edit<Key>>, DataError> {
         if self.kind == Kind::Stream {
             let key = self.key(&record.topic, b"")?;
-            return Ok(self.entry(record)?.map(|entry| Edit { record: index, key, content: Content::Fields(entry) }));
+            return Ok(self.entry(read)?.map(|entry| Edit { record: index, key, content: Content::Fields(entry) }));
         }
         let Some(row) = row_after(&record.value)? else { return Ok(None) };
         let content = if row.value.is_null() {
             Content::Deleted
         } else if self.kind == Kind::Hash {
-            Content::Fields(Document::of(&row, Encoding::Raw, self.unchanged.of(record))?)
+            Content::Fields(Document::of(&row, Encoding::Raw, &self.unchanged.of(read))?)
         } else if row.members().is_some() {
-            Content::Fields(Document::of(&row, Encoding::Json, self.unchanged.of(record))?)
+            Content::Fields(Document::of(&row, Encoding::Json, &self.unchanged.of(read))?)
         } else {
-            self.unchanged.of(record).check_whole(&row.value)?;
+            self.unchanged.of(read).check_whole(&row.value)?;
             Content::Plain(Encoding::Raw.encode(row.schema.as_ref(), &row.value)?)
         };
         Ok(Some(Edit { record: index, key: self.key(&record.topic, &key::text(&record.key, Encoding::Raw)?)?, content }))
     }
 
     /// A stream is a log, so it gets whole change events, and no tombstones.
-    fn entry(&self, record: &Record) -> Result<Option<Document>, DataError> {
+    fn entry(&self, read @ SinkRecord { record, .. }: &SinkRecord) -> Result<Option<Document>, DataError> {
         if record.value.value.is_null() {
             return Ok(None);
         }
-        self.unchanged.of(record).check_whole(&record.value.value)?;
-        let entry = Document::of(&record.value, Encoding::Raw, self.unchanged.of(record))?;
+        self.unchanged.of(read).check_whole(&record.value.value)?;
+        let entry = Document::of(&record.value, Encoding::Raw, &self.unchanged.of(read))?;
         if pairs(&entry).is_empty() {
             return Err(DataError::new("an entry of a stream needs a field that is not null. Add one with InsertField"));
         }

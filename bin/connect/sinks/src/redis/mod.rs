@@ -96,7 +96,7 @@ impl RedisSink {
     /// `None` if a watched key has changed.
     async fn attempt(&mut self, records: &[SinkRecord], swap: Swap<'_>) -> Result<Option<Outcome>> {
         let (mut edits, mut bad) = (Vec::new(), BadRecords::new());
-        for (index, SinkRecord { record, .. }) in records.iter().enumerate() {
+        for (index, record) in records.iter().enumerate() {
             match self.options.edit(index, record) {
                 Ok(edit) => edits.extend(edit),
                 Err(error) => bad.push((index, error.0)),
@@ -145,7 +145,7 @@ impl RedisSink {
                     Some(Document(words.chunks_exact(2).filter_map(field).collect()))
                 }
                 Reply::Text(text) => json::parse(&text)
-                    .and_then(|row| Document::of(&Data::schemaless(row), Encoding::Json, Unchanged::none()))
+                    .and_then(|row| Document::of(&Data::schemaless(row), Encoding::Json, &Unchanged::default()))
                     .ok(),
                 Reply::Nil | Reply::Error(_) => None,
             };

@@ -29,7 +29,7 @@ pub(super) fn partition_name(record: &SinkRecord) -> String {
 
 impl Options {
     /// What a record stores, which is null for a delete. Without keys, the index is a log, and gets whole change events.
-    pub fn row(&self, SinkRecord { record, .. }: &SinkRecord) -> Result<Option<Data>, DataError> {
+    pub fn row(&self, read @ SinkRecord { record, .. }: &SinkRecord) -> Result<Option<Data>, DataError> {
         let is_log = self.ignores_key.is_on(&record.topic);
         if record.value.value.is_null() {
             return match self.on_null {
@@ -41,7 +41,7 @@ impl Options {
         // StringConverter hands JSON over as text.
         let text = record.value.value.as_str().filter(|text| text.trim_start().starts_with('{'));
         let value = text.map_or_else(|| Ok(record.value.clone()), |text| json::parse(text.as_bytes()).map(Data::schemaless))?;
-        if is_log { self.unchanged.of(record).check_whole(&value.value).map(|()| Some(value)) } else { row_after(&value) }
+        if is_log { self.unchanged.of(read).check_whole(&value.value).map(|()| Some(value)) } else { row_after(&value) }
     }
 
     pub fn edit(&self, index: usize, record: &SinkRecord, row: &Data) -> Result<Edit<Key>, DataError> {
@@ -49,7 +49,7 @@ impl Options {
         let content = if row.value.is_null() {
             Content::Deleted
         } else {
-            Content::Fields(Document::of(row, Encoding::Json, self.unchanged.of(&record.record))?)
+            Content::Fields(Document::of(row, Encoding::Json, &self.unchanged.of(record))?)
         };
         Ok(Edit { record: index, key, content })
     }

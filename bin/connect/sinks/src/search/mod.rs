@@ -159,7 +159,7 @@ impl SearchSink {
             if response.status == 200 {
                 // This parser keeps all digits of a number.
                 let source = Data::schemaless(json::parse(&response.body).map_err(|_| stranger())?).get("_source");
-                let document = Document::of(&source.unwrap_or_default(), Encoding::Json, Unchanged::none());
+                let document = Document::of(&source.unwrap_or_default(), Encoding::Json, &Unchanged::default());
                 documents.insert(key, document.unwrap_or_default());
             } else if !Answer::of(&response).is_missing() {
                 return Err(Answer::of(&response).outage());

@@ -2,6 +2,7 @@
 
 use bytes::BytesMut;
 use ottla_client_core::{Exchange, TopicPartition};
+use ottla_connect_data::envelope::Omissions;
 use ottla_connect_data::{Config, Data, Record, Settings, json};
 use ottla_connect_runtime::*;
 use std::cell::{Cell, RefCell};
@@ -39,8 +40,13 @@ impl Peer {
     pub fn write(self, class: Class, settings: &str, records: &[Record]) -> Result<Outcome> {
         let at = |record: &Record| TopicPartition::new(&record.topic.to_lowercase().into(), 0);
         let (partitions, incarnation) = (&Vec::from_iter(records.iter().map(at)), self.incarnation);
-        let records =
-            records.iter().cloned().zip(10..).map(|(record, offset)| SinkRecord { at: at(&record), record, offset, incarnation });
+        let records = records.iter().cloned().zip(10..).map(|(mut record, offset)| SinkRecord {
+            omissions: Omissions::take(&mut record),
+            at: at(&record),
+            record,
+            offset,
+            incarnation,
+        });
         let mut sink = finish(connector(class, settings).open(&self.io()))?;
         finish(sink.write(&Vec::from_iter(records), Swap { expected: Some("old"), next: "new", generation: 0, partitions }))
     }

@@ -2,7 +2,7 @@
 
 use crate::host::{Peer, assert_outage, bad, record};
 use crate::wire::redis_commands;
-use ottla_connect_data::envelope::PLACEHOLDER;
+use ottla_connect_data::envelope::{PLACEHOLDER, Placeholder};
 use ottla_connect_data::{Data, Header, Record};
 use ottla_connect_runtime::{Error, Outcome, Result};
 use ottla_connect_sinks::REDIS;
@@ -94,9 +94,27 @@ fn the_order_of_fields_does_not_change_a_key() {
 fn only_an_update_can_have_a_placeholder() {
     let row = format!(r#"{{"v":"{PLACEHOLDER}"}}"#);
     let event = |op: &str| record("t", "1", &format!(r#"{{"op":"{op}","source":{{"connector":"postgresql"}},"after":{row}}}"#));
-    for (op, stored) in [("r", "$-1"), ("c", "$-1"), ("u", &format!("+{row}"))] {
+    for (op, stored) in [("r", "$-1"), ("u", &format!("+{row}"))] {
         assert_eq!(write("redis.command=SET", &[event(op)], &[("GET|t:1", stored)]).1[0], format!("SET|t:1|{row}"));
     }
+    assert_eq!(bad(write("redis.command=SET", &[event("c")], &[("GET|t:1", r#"+{"v":1}"#)]).0, "placeholder"), [0]);
     let moved = Record { headers: vec![Header::new("__debezium.oldkey", Data::string("2"))], ..event("c") };
     assert_eq!(bad(write("redis.command=SET", &[moved], &[]).0, "none to keep"), [0]);
+}
+
+#[test]
+fn the_label_of_a_source_outlives_the_envelope_and_outweighs_the_settings() {
+    for (in_source, in_sink, text, is_unchanged) in [
+        (PLACEHOLDER, PLACEHOLDER, PLACEHOLDER, false),
+        (PLACEHOLDER, "private", PLACEHOLDER, true),
+        ("private", PLACEHOLDER, PLACEHOLDER, false),
+        ("private", PLACEHOLDER, "private", true),
+    ] {
+        let mut event = record("t", "1", &format!(r#"{{"after":{{"v":"{text}"}}}}"#));
+        Placeholder::new(in_source).label(&mut event, is_unchanged);
+        event.value = event.value.get("after").unwrap();
+        let settings = format!("redis.command=SET unavailable.value.placeholder={in_sink}");
+        let sent = write(&settings, &[event], &[("GET|t:1", r#"+{"v":"old"}"#)]).1;
+        assert_eq!(sent[0], format!(r#"SET|t:1|{{"v":"{}"}}"#, if is_unchanged { "old" } else { text }));
+    }
 }
