@@ -423,7 +423,7 @@ impl Running {
     }
 }
 
-/// Creates the secret with which the brokers authenticate each other, readable by its owner only. Keeps an existing secret.
+/// Creates the secret of the brokers or of the Connect worker, readable by its owner only. Keeps an existing secret.
 fn make_secret(path: &Path) -> io::Result<()> {
     match fs::read(path) {
         Ok(secret) if !secret.trim_ascii().is_empty() => return Ok(()),

@@ -1,7 +1,7 @@
 //! [`Server`]: the SQL server or the Connect worker of `ottla dev`. The brokers keep running if it can't start, or ends.
 
 use super::http_ports::{HttpPorts, is_free, registry_urls};
-use super::{DEFAULT_PORT, Dev, LOOK_EVERY, METRICS_PORTS, PEER_PORTS, describe, program, say, tail};
+use super::{DEFAULT_PORT, Dev, LOOK_EVERY, METRICS_PORTS, PEER_PORTS, describe, make_secret, program, say, tail};
 use crate::shell_word::quote;
 use std::ffi::OsString;
 use std::fs::File;
@@ -85,7 +85,7 @@ impl Dev {
             let started = Server::start(kind, port, arguments, data.join(kind.command).with_extension("log"));
             started.inspect_err(|why| eprintln!("The cluster runs without a {}: {why}", kind.title)).ok()
         };
-        let connect = ports.connect.and_then(|port| start(&CONNECT, port, allowed_files(data)));
+        let connect = ports.connect.and_then(|port| start(&CONNECT, port, [allowed_files(data), secret(data)].concat()));
         let mut options = vec!["--state-dir".into(), data.join("sql").into()];
         options.extend(connect.as_ref().map(|worker| format!("--set=ksql.connect.url={}", url(worker.port)).into()));
         ports.sql.and_then(|port| start(&SQL, port, options)).into_iter().chain(connect).collect()
@@ -98,6 +98,20 @@ fn allowed_files(data: &Path) -> Vec<OsString> {
     let is_usable = folder.to_str().is_some_and(|path| !path.contains(',')) && std::fs::create_dir_all(&folder).is_ok();
     let is_wanted = std::env::var_os("CONNECT_OTTLA_ALLOWED_PATHS").is_none();
     if is_usable && is_wanted { vec!["--allow-path".into(), folder.into()] } else { Vec::new() }
+}
+
+/// The option that gives the worker a secret for the connectors' passwords, unless the user has chosen one.
+fn secret(data: &Path) -> Vec<OsString> {
+    if ["CONNECT_OTTLA_PASSWORD_SECRET", "CONNECT_OTTLA_PASSWORD_SECRET_FILE"].iter().any(|name| std::env::var_os(name).is_some())
+    {
+        return Vec::new();
+    }
+    let file = data.join("connect.secret");
+    if let Err(error) = make_secret(&file) {
+        eprintln!("Connectors can't have passwords, because {} can't be used: {error}.", file.display());
+        return Vec::new();
+    }
+    vec![format!("--set=ottla.password.secret.file={}", file.display()).into()]
 }
 
 pub(super) fn url(port: u16) -> String {

@@ -47,7 +47,8 @@ fn a_bad_record_stops_a_sink_then_becomes_a_dead_letter_and_is_replayed_once() {
     eventually("FAILED", || as_json("list")["connectors"][0]["state"].take());
     assert!(as_json("describe out")["notes"].to_string().contains("offset 1"));
     run(&worker, "update tolerant.json", 0, "runs");
-    worker.await_file("out", "1\n2\n");
+    worker.await_commit(&broker, 3);
+    assert_eq!(worker.read("out"), "1\n2\n");
     run(&worker, "replay out", 1, "0 of 1");
     run(&worker, "update repaired.json", 0, "runs");
     run(&worker, "replay out", 0, "1 of 1");

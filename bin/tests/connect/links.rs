@@ -51,11 +51,13 @@ fn tls_checks_the_authority_and_the_host_unless_the_connector_turns_that_off() {
 #[test]
 fn a_silent_database_delays_no_other_connector() {
     let (_broker, worker) = start("connect-silent", &[]);
+    // The first change waits for an election, which could outlast the patience with the database.
+    worker.api.create("in", &source("in", "a"));
     let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
     std::thread::scope(|scope| {
         let waiting = scope.spawn(|| worker.api.put("cache", &redis("redis", &listener)));
         let (socket, _) = listener.accept().expect("the validation connects");
-        worker.api.create("in", &source("in", "a"));
+        worker.api.put("in", &source("in", "b")).ok();
         socket.shutdown(std::net::Shutdown::Write).expect("open");
         refused(&waiting.join().expect("an answer"), 400, "has closed the connection");
     });

@@ -4,6 +4,7 @@ mod commands;
 mod links;
 mod rest;
 mod rights;
+mod sealing;
 mod secrets;
 mod takeover;
 
@@ -18,6 +19,8 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
 const COMMAND_TOPIC: &str = "_ottla-connect-connect-cluster-commands";
+const WORKER_SECRET: &str = "the-secret-of-the-workers-of-all-tests";
+const READ_LINES: &str = "consume lines --isolation read_committed --timeout-ms 90000 --max-messages";
 const FEW_PARTITIONS: &str = "offsets.topic.num.partitions=1\ntransaction.state.log.num.partitions=1\n";
 
 /// A worker, killed when the test ends. All workers of a broker share their folder of files and their log.
@@ -35,6 +38,7 @@ impl Worker {
         command.env_clear().args(["connect", "serve", "--allow-path"]).arg(broker.folder.join("files")).args(options);
         command.env("CONNECT_BOOTSTRAP_SERVERS", &broker.address).env("CONNECT_LISTENERS", "http://127.0.0.1:0");
         command.env("CONNECT_VALUE_CONVERTER", "org.apache.kafka.connect.storage.StringConverter");
+        command.env("CONNECT_OTTLA_PASSWORD_SECRET", WORKER_SECRET);
         command
     }
 
@@ -73,6 +77,21 @@ impl Worker {
         eventually(expected, || self.read(file));
     }
 
+    #[track_caller]
+    fn await_log(&self, part: &str) {
+        eventually(true, || std::fs::read_to_string(&self.log).is_ok_and(|log| log.contains(part)));
+    }
+
+    /// Waits until the sink `out` has written all `count` records of `lines`, and has committed that. A task that must stop has little
+    /// time for its commit, and a file sink repeats its lines without it.
+    #[track_caller]
+    fn await_commit(&self, broker: &Broker, count: usize) {
+        let printed = broker.print(&words(&format!("{READ_LINES} {count} --output json")));
+        let last: Value = serde_json::from_str(printed.lines().nth(count - 1).expect("all records")).expect("JSON");
+        let next = || self.api.ask("GET", "out/offsets").json()["offsets"][0]["offset"]["kafka_offset"].as_i64();
+        eventually(true, || next() > Some(last["offset"].as_i64().expect("an offset")));
+    }
+
     fn log_in(&self, user: &str, password: &str) -> Api {
         let encoded = base64::engine::general_purpose::STANDARD.encode(format!("{user}:{password}"));
         Api(self.api.0.with("Authorization", &format!("Basic {encoded}")))
@@ -85,17 +104,40 @@ struct Api(Http);
 impl Api {
     /// `path` is below `/connectors/`.
     fn ask(&self, method: &str, path: &str) -> Answer {
-        self.0.send(method, &format!("/connectors/{path}"), b"")
+        self.send(method, &format!("/connectors/{path}"), b"")
     }
 
     fn put(&self, name: &str, config: &Value) -> Answer {
-        self.0.send("PUT", &format!("/connectors/{name}/config"), config.to_string().as_bytes())
+        self.send("PUT", &format!("/connectors/{name}/config"), config.to_string().as_bytes())
+    }
+
+    fn get(&self, path: &str) -> Answer {
+        self.send("GET", path, b"")
+    }
+
+    fn post(&self, path: &str, body: &Value) -> Answer {
+        self.send("POST", path, body.to_string().as_bytes())
+    }
+
+    fn patch(&self, path: &str, body: &Value) -> Answer {
+        self.send("PATCH", path, body.to_string().as_bytes())
+    }
+
+    /// Tries again after status 503, which a slow broker causes.
+    fn send(&self, method: &str, path: &str, body: &[u8]) -> Answer {
+        let mut last = None;
+        eventually(None, || {
+            let answer = last.insert(self.0.send(method, path, body));
+            (answer.status == 503).then(|| answer.text())
+        });
+        last.expect("it has asked")
     }
 
     #[track_caller]
     fn create(&self, name: &str, config: &Value) {
         let answer = self.put(name, config);
-        assert_eq!(answer.status, 201, "{}", answer.text());
+        // An earlier attempt may have created it.
+        assert!([200, 201].contains(&answer.status), "{}", answer.text());
     }
 
     fn task(&self, name: &str) -> Value {
@@ -114,7 +156,7 @@ impl Api {
 
     fn metric(&self, end: &str, connector: &str) -> Option<u64> {
         let name = format!("ottla_connect_connector_{end}{{connector=\"{connector}\"}} ");
-        self.0.get("/metrics").text().lines().find_map(|line| line.strip_prefix(&name)?.parse().ok())
+        self.get("/metrics").text().lines().find_map(|line| line.strip_prefix(&name)?.parse().ok())
     }
 }
 
@@ -126,6 +168,21 @@ fn start(name: &str, options: &[&str]) -> (Broker, Worker) {
     let broker = broker(name);
     let worker = Worker::start(&broker, options);
     (broker, worker)
+}
+
+/// Waits for as many records as `expected` has lines.
+#[track_caller]
+fn expect_lines(broker: &Broker, expected: &str) {
+    eventually(true, || broker.print(&words("topic list")).contains("lines"));
+    assert_eq!(broker.print(&words(&format!("{READ_LINES} {}", expected.lines().count()))), expected);
+}
+
+/// The first committed entry of the command topic that begins with this text.
+fn await_entry(broker: &Broker, start: &str) -> Value {
+    let command = format!("consume {COMMAND_TOPIC} --isolation read_committed --timeout-ms 90000");
+    let mut consumer = Process::start(&mut broker.command(&words(&command)));
+    let mut lines = BufReader::new(consumer.0.stdout.take().expect("piped")).lines().map_while(Result::ok);
+    serde_json::from_str(&lines.find(|line| line.starts_with(start)).expect(start)).expect("JSON")
 }
 
 fn source(file: &str, topic: &str) -> Value {

@@ -10,7 +10,7 @@ fn a_connector_pauses_moves_and_keeps_its_offsets_after_a_deletion() {
     let (api, odd) = (&worker.api, "Z%C3%BCrich%20a%2Fb");
     worker.append("in", "one\ntwo\n");
     api.create(odd, &source("in", "lines"));
-    refused(&api.0.post("/connectors", &json!({ "name": "Zürich a/b", "config": source("in", "x") })), 409, "already exists");
+    refused(&api.post("/connectors", &json!({ "name": "Zürich a/b", "config": source("in", "x") })), 409, "already exists");
     eventually(json!({ "Zürich a/b": { "topics": ["lines"] } }), || api.ask("GET", &format!("{odd}/topics")).ok());
     api.create("out", &sink("lines", "out"));
     worker.await_file("out", "one\ntwo\n");
@@ -22,14 +22,14 @@ fn a_connector_pauses_moves_and_keeps_its_offsets_after_a_deletion() {
     api.create(odd, &source("in", "lines"));
     eventually(Some(1), || api.metric("records_out_total", "Zürich a/b"));
     let offsets = |next| json!({ "offsets": [{ "partition": { "kafka_topic": "lines", "kafka_partition": 0 }, "offset": { "kafka_offset": next } }] });
-    refused(&api.0.patch("/connectors/out/offsets", &offsets(1)), 400, "ottla connect stop out");
+    refused(&api.patch("/connectors/out/offsets", &offsets(1)), 400, "ottla connect stop out");
     assert_eq!(api.ask("PUT", "out/stop").status, 204);
     eventually(true, || api.metric("lag", "out") > Some(0));
     assert_eq!(worker.read("out"), "one\ntwo\n");
 
-    api.0.patch("/connectors/out/offsets", &offsets(1)).ok();
+    api.patch("/connectors/out/offsets", &offsets(1)).ok();
     assert_eq!(api.ask("GET", "out/offsets").ok(), offsets(1));
-    api.0.patch("/connectors/out/config", &json!({ "file": "other" })).ok();
+    api.patch("/connectors/out/config", &json!({ "file": "other" })).ok();
     assert_eq!(api.ask("GET", "out/status").ok()["connector"]["state"], "STOPPED");
     assert_eq!(api.ask("PUT", "out/resume").status, 202);
     worker.await_file("other", "two\nthree\n");
@@ -53,8 +53,8 @@ fn a_wrong_request_names_the_remedy_and_creates_nothing() {
     }
     refused(&api.put("a", &sink(COMMAND_TOPIC, "out")), 400, "is internal");
     refused(&api.put("a", &json!({ "config": source("in", "lines") })), 400, "only the settings");
-    refused(&api.0.post("/connectors", &source("in", "lines")), 400, "must have the form");
-    refused(&api.0.send("POST", "/connectors", b"{\"name\""), 400, "not JSON");
+    refused(&api.post("/connectors", &source("in", "lines")), 400, "must have the form");
+    refused(&api.send("POST", "/connectors", b"{\"name\""), 400, "not JSON");
     for name in ["a%0Ab", &"a".repeat(WORKER_NAME_BYTES_MAX + 1)] {
         refused(&api.put(name, &source("in", "lines")), 400, "without control characters");
     }
@@ -64,11 +64,11 @@ fn a_wrong_request_names_the_remedy_and_creates_nothing() {
     refused(&api.0.with("Origin", "http://page.test").get("/connectors"), 403, "web page");
 
     let valid = with(sink("lines", "out"), "name=a errors.tolerance=all errors.deadletterqueue.topic.name=dead");
-    let answer = api.0.send("PUT", "/connector-plugins/FileStreamSink/config/validate", format!("\u{feff}{valid}").as_bytes());
+    let answer = api.send("PUT", "/connector-plugins/FileStreamSink/config/validate", format!("\u{feff}{valid}").as_bytes());
     assert_eq!(answer.ok()["error_count"], 0);
     let topics = broker.print(&words("topic list"));
     assert!(["connect", "lines", "dead"].iter().all(|name| !topics.contains(name)), "{topics}");
-    assert_eq!((api.0.get("/connectors").ok(), worker.files.read_dir().expect("a folder").count()), (json!([]), 0));
+    assert_eq!((api.get("/connectors").ok(), worker.files.read_dir().expect("a folder").count()), (json!([]), 0));
 }
 
 #[test]
@@ -79,6 +79,8 @@ fn a_worker_with_a_wrong_or_unsafe_setting_does_not_start() {
         ("rest.extension.classes=BasicAuth", "authentication.method=BASIC"),
         ("key.converter=ProtobufConverter", "not built in"),
         ("ottla.allowed.paths=missing", "no folder"),
+        ("ottla.password.secret=short", "at least 32"),
+        ("ottla.password.secret.file=missing", "both set"),
         ("rest.advertised.host.name=http://a", "without a scheme"),
         (&format!("group.id={}", "a".repeat(WORKER_GROUP_CHARS_MAX + 1)), "must have 1 to"),
     ] {

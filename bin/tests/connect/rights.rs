@@ -73,19 +73,19 @@ fn a_user_needs_the_rights_on_all_topics_of_a_connector() {
     let setup = Setup::start("connect-acls");
     let Setup { worker, admin, bob, .. } = &setup;
     for stranger in [&worker.api, &worker.log_in("admin", PASSWORD)] {
-        ["/connectors", "/metrics"].iter().for_each(|path| refused(&stranger.0.get(path), 401, "password"));
+        ["/connectors", "/metrics"].iter().for_each(|path| refused(&stranger.get(path), 401, "password"));
     }
     setup.produce("t-pay", "one\n");
     refused(&admin.put("pay", &sink("other", "pay")), 403, "The worker's own user");
     admin.create("pay", &with(sink("t-pay", "pay"), "key.converter=AvroConverter key.converter.basic.auth.user.info=a:b"));
     admin.create("unknown", &with(sink("", "unknown"), "topics.regex=none"));
-    assert_eq!((bob.0.get("/connectors").ok(), bob.metric("waiting", "pay")), (json!([]), None));
+    assert_eq!((bob.get("/connectors").ok(), bob.metric("waiting", "pay")), (json!([]), None));
     refused(&bob.ask("DELETE", "unknown"), 404, "not found");
     setup.allow("all", "t-own");
     refused(&bob.put("pay", &sink("t-own", "own")), 403, "Another user");
 
     setup.allow("describe", "t-pay");
-    assert_eq!(bob.0.get("/connectors?expand=info").ok(), json!({ "pay": {} }));
+    assert_eq!(bob.get("/connectors?expand=info").ok(), json!({ "pay": {} }));
     for (method, parts) in [
         ("GET", " config tasks offsets notices"),
         ("PUT", "pause resume stop topics/reset"),
@@ -203,5 +203,5 @@ fn the_files_and_names_of_other_users_open_no_topic_or_group() {
 
     admin.create("unknown", &with(sink("", "unknown"), "topics.regex=none"));
     setup.allow("describe", COMMAND_TOPIC);
-    assert_eq!(bob.0.get("/connectors?expand=info").ok(), json!({ "unknown": {} }));
+    assert_eq!(bob.get("/connectors?expand=info").ok(), json!({ "unknown": {} }));
 }

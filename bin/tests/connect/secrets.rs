@@ -33,7 +33,9 @@ fn files_stay_within_the_allowed_folder() {
     }
     worker.api.create("later", &source("later", "a"));
     symlink(&outside, worker.files.join("later")).expect("writable");
-    worker.api.await_task("later", "trace", "ottla.allowed.paths");
+    // The reason differs if the link appears in the middle of a check.
+    worker.api.await_task("later", "trace", "later");
+    assert_eq!(worker.api.metric("records_out_total", "later"), Some(0));
 }
 
 #[test]
@@ -88,12 +90,12 @@ fn no_answer_and_no_log_has_a_password() {
     assert_eq!(shown[login], "[hidden]");
     seen += &api.put("a", &shown).ok().to_string();
     refused(&api.put("b", &with(shown, "name=b")), 400, "Give the real value");
-    refused(&api.0.patch("/connectors/a/config", &json!({ url: format!("http://{address}/other") })), 400, "Give the real value");
+    refused(&api.patch("/connectors/a/config", &json!({ url: format!("http://{address}/other") })), 400, "Give the real value");
     api.await_task("a", "trace", "quoting [hidden]");
 
     let misspelt = with(config, &format!("database.pasword={SECRET}")).to_string();
     for path in ["/connectors/a/config", "/connector-plugins/FileStreamSource/config/validate"] {
-        seen += &api.0.send("PUT", path, misspelt.as_bytes()).text();
+        seen += &api.send("PUT", path, misspelt.as_bytes()).text();
     }
     seen.extend(["a", "a/tasks", "?expand=info&expand=status"].map(|path| api.ask("GET", path).ok().to_string()));
     seen += &(broker.print(&["consume", COMMAND_TOPIC, "--max-messages", "3"]) + &worker.stop());

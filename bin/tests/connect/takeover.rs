@@ -1,6 +1,9 @@
 //! A standby, a restore, and the stored form of the command topic.
 
-use super::{COMMAND_TOPIC, FEW_PARTITIONS, Worker, broker, eventually, refused, sink, source, start, with, words};
+use super::{
+    COMMAND_TOPIC, FEW_PARTITIONS, Worker, await_entry, broker, eventually, expect_lines, refused, sink, source, start, with,
+    words,
+};
 use crate::broker::{Broker, Process};
 use ottla_connect_server::limits::WORKER_NAMES_MAX;
 use rustix::process::Signal;
@@ -8,13 +11,19 @@ use serde_json::json;
 
 const QUICK: [&str; 2] = ["--set", "session.timeout.ms=2000"];
 
-/// Waits for as many records as `expected` has lines.
+/// The active worker and its standby. On a busy machine, either may have missed its short session.
 #[track_caller]
-fn expect_lines(broker: &Broker, expected: &str) {
-    eventually(true, || broker.print(&words("topic list")).contains("lines"));
-    let count = expected.lines().count();
-    let command = format!("consume lines --isolation read_committed --timeout-ms 90000 --max-messages {count}");
-    assert_eq!(broker.print(&words(&command)), expected);
+fn by_role(mut workers: [Worker; 2]) -> [Worker; 2] {
+    eventually(["active", "standby"], || {
+        workers.reverse();
+        workers.each_ref().map(|worker| worker.api.role())
+    });
+    workers
+}
+
+fn delete_topic(broker: &Broker, name: &str) {
+    broker.print(&["topic", "delete", name, "--force"]);
+    eventually(false, || broker.print(&words("topic list")).contains(name));
 }
 
 #[test]
@@ -23,24 +32,26 @@ fn each_line_arrives_once_although_the_active_worker_freezes_and_dies() {
     first.append("in", "1\n");
     first.api.create("in", &source("in", "lines"));
     expect_lines(&broker, "1\n");
-    let second = Worker::start(&broker, &QUICK);
-    eventually("standby", || second.api.role());
+    let [first, second] = by_role([first, Worker::start(&broker, &QUICK)]);
     let paused = json!({ "name": "out", "config": sink("lines", "out"), "initial_state": "PAUSED" });
-    assert_eq!(second.api.0.post("/connectors", &paused).status, 201);
-    assert_eq!(second.api.0.get("/connectors?expand=status").ok()["out"]["status"]["connector"]["state"], "PAUSED");
+    // A takeover may swallow the first answer.
+    assert!([201, 409].contains(&second.api.post("/connectors", &paused).status));
+    eventually("PAUSED", || second.api.get("/connectors?expand=status").json()["out"]["status"]["connector"]["state"].clone());
 
     first.signal(Signal::STOP);
+    eventually("active", || second.api.role());
     first.append("in", "2\n");
     expect_lines(&broker, "1\n2\n");
     // The old task wakes up, and finds a line that it has not read.
     first.signal(Signal::CONT);
-    eventually("standby", || first.api.role());
+    let [second, first] = by_role([first, second]);
     first.append("in", "3\n");
     expect_lines(&broker, "1\n2\n3\n");
     drop(second);
     first.append("in", "4\n");
     expect_lines(&broker, "1\n2\n3\n4\n");
-    assert_eq!((first.api.task("out")["state"].take(), first.read("out")), (json!("PAUSED"), String::new()));
+    first.api.await_task("out", "state", "PAUSED");
+    assert_eq!(first.read("out"), "");
 }
 
 #[test]
@@ -48,9 +59,13 @@ fn connectors_are_held_after_a_restore_or_an_adoption_and_then_go_on() {
     let (old, mut first) = start("connect-backup", &[]);
     old.print(&words("topic create lines --partitions 1"));
     first.append("in", "1\n2\n");
-    first.api.create("in", &source("in", "lines"));
+    first.api.create("in", &super::sealing::with_login("ann:password"));
     first.api.create("out", &sink("lines", "out"));
-    first.await_file("out", "1\n2\n");
+    first.await_commit(&old, 2);
+    // A worker that stops while it stores these leaves an open transaction, for which a move would wait.
+    for name in ["in", "out"] {
+        await_entry(&old, &format!(r#"{{"used":{{"name":"{name}""#));
+    }
     first.stop();
     let (place, new) = (old.folder.join("place").display().to_string(), broker("connect-restored"));
     old.print(&["backup", "create", "--to", &place]);
@@ -59,10 +74,10 @@ fn connectors_are_held_after_a_restore_or_an_adoption_and_then_go_on() {
     let mut second = Worker::start(&new, &[]);
     second.append("in", "3\n");
     release(&second, "1\n2\n");
-    second.await_file("out", "1\n2\n3\n");
+    second.await_commit(&new, 3);
     second.stop();
     second = Worker::start(&new, &[]);
-    second.api.await_task("in", "connected", "true");
+    ["in", "out"].iter().for_each(|name| second.api.await_task(name, "connected", "true"));
     second.stop();
 
     let last = broker("connect-adopted");
@@ -81,10 +96,11 @@ fn connectors_are_held_if_the_command_topic_alone_is_restored() {
     first.append("in", "");
     first.api.create("in", &source("in", "lines"));
     first.api.create("out", &sink("lines", "out"));
+    ["in", "out"].iter().for_each(|name| first.api.await_task(name, "connected", "true"));
     first.stop();
     let place = broker.folder.join("backups").display().to_string();
     broker.print(&["backup", "create", "--to", &place]);
-    broker.print(&["topic", "delete", COMMAND_TOPIC, "--force"]);
+    delete_topic(&broker, COMMAND_TOPIC);
     broker.print(&["backup", "restore", "--from", &place, "--topic", COMMAND_TOPIC]);
     let second = Worker::start(&broker, &[]);
     second.append("in", "1\n");
@@ -107,9 +123,9 @@ fn a_source_misses_its_position_also_after_a_reset_of_its_topics() {
     let (broker, worker) = start("connect-forgotten", &[]);
     worker.append("in", "1\n");
     worker.api.create("a.b", &source("in", "lines"));
-    expect_lines(&broker, "1\n");
+    worker.api.await_task("a.b", "counters", r#""records_out":1"#);
     assert_eq!(["a.b/stop", "a.b/topics/reset"].map(|path| worker.api.ask("PUT", path).status), [204, 202]);
-    broker.print(&words("topic delete _ottla-connect-connect-cluster-connector-a-b-7cf147169b83fcdd3080 --force"));
+    delete_topic(&broker, "_ottla-connect-connect-cluster-connector-a-b-7cf147169b83fcdd3080");
     worker.api.ask("PUT", "a.b/resume");
     worker.api.await_task("a.b", "problem", "no longer exists");
 }
@@ -135,11 +151,11 @@ fn deleted_names_have_a_limit() {
 #[test]
 fn the_records_of_version_1_keep_their_meaning() {
     let broker = broker("connect-stored");
-    let mut config = with(source("in", "lines"), "name=a.b");
-    config["topic"] = json!({ "base64": "bGluZXM=" });
+    let config = with(source("in", "[hidden]"), "name=a.b");
+    let sealed = "BwcHBwcHBwcHBwcH3QEfiropYNHgsn747v+YHRnheKysEP1QiuHy15q1h5sWn3o=";
     let connector = |name| {
         json!({ "connector": { "state": "STOPPED", "definition": {
-        "name": name, "config": config, "author": "ann", "basis": null, "reads": [], "writes": ["lines"],
+        "name": name, "config": config, "sealed": sealed, "author": "ann", "basis": null, "reads": [], "writes": ["lines"],
     } } })
     };
     let entries = [
@@ -162,11 +178,12 @@ fn the_records_of_version_1_keep_their_meaning() {
         assert_eq!(worker.api.ask(method, path).status, status);
     }
     eventually(json!(["lines", "second"]), || worker.api.ask("GET", "a.b/topics").ok()["a.b"]["topics"].take());
-    assert_eq!(worker.api.0.get("/connectors").ok(), json!(["a.b"]));
+    assert_eq!(worker.api.get("/connectors").ok(), json!(["a.b"]));
 
     produce("ottla-connect/2|{}\n");
     eventually(500, || worker.api.0.get("/health").status);
-    assert!(worker.stop().contains("upgrade this server"));
+    worker.await_log("upgrade this server");
+    worker.stop();
 }
 
 #[test]
@@ -174,10 +191,16 @@ fn a_worker_of_a_restored_cluster_changes_nothing_in_the_old_one() {
     let (old, first) = start("connect-original", &[]);
     old.print(&words("topic create lines --partitions 1"));
     first.api.create("out", &sink("lines", "out"));
+    first.api.await_task("out", "connected", "true");
     let place = old.folder.join("place").display().to_string();
     let new = Broker::start_set("connect-drill", &format!("{FEW_PARTITIONS}group.initial.rebalance.delay.ms=300000\n"));
     old.print(&["backup", "create", "--to", &place]);
     new.print(&["backup", "restore", "--from", &place]);
-    refused(&Worker::start(&new, &[]).api.ask("DELETE", "out"), 503, "another cluster");
-    assert_eq!(first.api.0.get("/connectors").ok(), json!(["out"]));
+    let second = Worker::start(&new, &[]);
+    eventually(true, || {
+        let answer = second.api.0.delete("/connectors/out");
+        refused(&answer, 503, "");
+        answer.text().contains("another cluster")
+    });
+    assert_eq!(first.api.get("/connectors").ok(), json!(["out"]));
 }

@@ -5,7 +5,7 @@
 //! | `settings` | the worker's properties file and `CONNECT_*` variables |
 //! | `rest`, `metrics` | the routes and their answers |
 //! | `validation`, `access`, `ownership` | what must hold before a user creates, changes or sees a connector |
-//! | `loaded`, `placeholders`, `secrets` | from a connector's stored settings to those that it runs with |
+//! | `loaded`, `placeholders`, `sealing`, `secrets` | from a connector's stored settings to those that it runs with |
 //! | `metastore` | the entries of the command topic |
 //! | `tasks`, `task`, `monitor` | one thread for each connector, on the active worker |
 //! | `host` | that thread's sockets, files and rights |
@@ -25,6 +25,7 @@ mod monitor;
 mod ownership;
 mod placeholders;
 mod rest;
+mod sealing;
 mod secrets;
 mod server;
 mod settings;

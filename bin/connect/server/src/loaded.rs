@@ -1,5 +1,6 @@
 //! [`Loaded`]: a connector that is built from its settings. This file also lists the classes.
 
+use crate::metastore::Definition;
 use crate::secrets::Scrubber;
 use crate::settings::Settings;
 use ottla_connect_data::{Config, Problem, Report};
@@ -25,16 +26,25 @@ impl Loaded {
     pub fn new(settings: &Settings, given: &Config) -> Loaded {
         let mut config = match settings.providers.resolve(given) {
             Ok(config) => config,
-            Err(problems) => {
-                let report = Report { problems, ..Report::default() };
-                return Loaded { connector: None, report, scrubber: Scrubber::default() };
-            }
+            Err(problems) => return Loaded::refused(problems),
         };
         // The rights depend on the class, so it can't be a placeholder.
         config.extend(given.get(CLASS).map(|class| (CLASS.to_owned(), class.clone())));
         settings.add_defaults(&mut config);
         let (connector, report) = Connector::read(CLASSES, &config);
         Loaded { connector, report, scrubber: Scrubber::new(given, &config) }
+    }
+
+    /// A stored connector, with its passwords.
+    pub fn open(settings: &Settings, definition: &Definition) -> Loaded {
+        settings
+            .keys
+            .open(definition)
+            .map_or_else(|problem| Loaded::refused(vec![problem]), |given| Loaded::new(settings, &given))
+    }
+
+    fn refused(problems: Vec<Problem>) -> Loaded {
+        Loaded { connector: None, report: Report { problems, ..Report::default() }, scrubber: Scrubber::default() }
     }
 
     /// Settings that were valid may be wrong on another worker, or after a change of a placeholder's file.

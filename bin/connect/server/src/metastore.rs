@@ -5,7 +5,7 @@
 //! ```text
 //! {"takeover":  {"term": RANDOM, "url": URL}}
 //! {"connector": {"state": STATE, "cluster": ID, "topic_id": ID,
-//!                "definition": {"name": NAME, "config": {SETTING: TEXT | {"base64": SECRET}},
+//!                "definition": {"name": NAME, "config": {SETTING: TEXT}, "sealed": SEAL | null,
 //!                "author": USER | null, "basis": as for SQL | null, "reads": [TOPIC], "writes": [TOPIC],
 //!                "file": PATH | null}}}
 //! {"state":     {"name": NAME, "state": "RUNNING" | "PAUSED" | "STOPPED", "cluster": ID, "topic_id": ID}}
@@ -14,18 +14,14 @@
 //! {"deleted":   {"name": NAME}}
 //! ```
 //!
-//! Base64 only keeps a secret off the screen of someone who browses the topic. ACLs protect it.
+//! `config` has `[hidden]` for each password. The module `sealing` describes the seal, which has their values.
 
 use crate::loaded::{CLASS, class_of};
-use crate::secrets::is_hidden;
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use ottla_connect_data::Config;
 use ottla_service::commands;
 use ottla_service::rights::Basis;
 use ottla_service::settings::Endpoint;
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -76,9 +72,10 @@ pub enum Target {
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Definition {
     pub name: String,
-    /// With its placeholders.
-    #[serde(serialize_with = "write_config", deserialize_with = "read_config")]
+    /// With its placeholders, and without its passwords.
     pub config: Config,
+    /// The encrypted passwords, if it has any.
+    pub sealed: Option<String>,
     /// The user who has set it last, and with whose rights it runs.
     pub author: Option<String>,
     pub basis: Option<Basis>,
@@ -172,7 +169,9 @@ impl commands::Metastore for Metastore {
             Entry::Unused { name } => _ = self.connectors.entry(name).and_modify(|stored| stored.used = Arc::default()),
             Entry::Deleted { name } => {
                 if let Some(mut stored) = self.connectors.remove(&name) {
-                    Arc::make_mut(&mut stored.definition).config.retain(|setting, _| setting == CLASS);
+                    let definition = Arc::make_mut(&mut stored.definition);
+                    definition.config.retain(|setting, _| setting == CLASS);
+                    definition.sealed = None;
                     self.deleted.insert(name, stored);
                 }
             }
@@ -192,16 +191,4 @@ impl commands::Metastore for Metastore {
     fn active(&self) -> Option<&Endpoint> {
         self.active.as_ref()
     }
-}
-
-fn write_config<S: Serializer>(config: &Config, serializer: S) -> Result<S::Ok, S::Error> {
-    let form = |name, value| if is_hidden(name, value) { json!({ "base64": STANDARD.encode(value) }) } else { json!(value) };
-    serializer.collect_map(config.iter().map(|(name, value)| (name, form(name, value))))
-}
-
-fn read_config<'a, D: Deserializer<'a>>(deserializer: D) -> Result<Config, D::Error> {
-    let secret = |value: &Value| String::from_utf8(STANDARD.decode(value["base64"].as_str()?).ok()?).ok();
-    let read = |(name, value): (String, Value)| Some((name, value.as_str().map(str::to_owned).or_else(|| secret(&value))?));
-    let config: Option<Config> = BTreeMap::deserialize(deserializer)?.into_iter().map(read).collect();
-    config.ok_or_else(|| serde::de::Error::custom("a setting is neither text nor base64"))
 }

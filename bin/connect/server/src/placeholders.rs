@@ -3,6 +3,7 @@
 //! A connector can send any of its settings to a host of its author's choice. So it may use only the providers for which the
 //! worker's own settings list the allowed paths or variables.
 
+use crate::sealing::Keys;
 use ottla_connect_data::{Config, Problem};
 use ottla_service::settings::Values;
 use ottla_system::configuration::{Entry, Origin, is_provider_setting, providers};
@@ -14,10 +15,12 @@ const REMEDY: &str = "Providers belong to the worker's own settings, and a conne
 pub struct Providers {
     settings: Vec<Entry>,
     variables: Vec<(String, String)>,
+    /// They open the passwords of all connectors, so none gets them, even from an allowed place.
+    keys: Keys,
 }
 
 impl Providers {
-    pub fn new(values: &Values, variables: Vec<(String, String)>) -> Providers {
+    pub fn new(values: &Values, variables: Vec<(String, String)>, keys: Keys) -> Providers {
         let is_bounded = |name: &&str| {
             let reads_variables = values.text(&format!("{PROVIDERS}.{name}.class")).ends_with("EnvVarConfigProvider");
             let bound = if reads_variables { "allowlist.pattern" } else { "allowed.paths" };
@@ -26,7 +29,7 @@ impl Providers {
         let mut settings = values.given.clone();
         settings.retain(|name, _| is_provider_setting(name));
         settings.insert(PROVIDERS.to_owned(), Vec::from_iter(values.list(PROVIDERS).filter(is_bounded)).join(","));
-        Providers { settings: settings.iter().map(entry).collect(), variables }
+        Providers { settings: settings.iter().map(entry).collect(), variables, keys }
     }
 
     /// Reads the files again at each call.
@@ -36,6 +39,9 @@ impl Providers {
         }
         let mut entries = Vec::from_iter(config.iter().map(entry).chain(self.settings.iter().cloned()));
         let faults = providers::resolve(&mut entries, &self.variables, |_| true);
+        if let Some(entry) = entries.iter().find(|entry| self.keys.appear_in(&entry.value)) {
+            return Err(vec![Problem::new(&entry.name, "This value has the worker's own secret. Choose another one.")]);
+        }
         if faults.is_empty() {
             return Ok(entries.into_iter().take(config.len()).map(|entry| (entry.name, entry.value)).collect());
         }

@@ -1,6 +1,7 @@
 //! Keeps a connector's passwords out of answers and logs.
 
 use crate::metastore::Definition;
+use crate::sealing::Keys;
 use ottla_connect_data::Config;
 use ottla_connect_data::settings::{HIDDEN, is_secret};
 use ottla_service::error::{Code, Error};
@@ -9,7 +10,7 @@ use ottla_service::user::User;
 /// A shorter text would match parts of ordinary words.
 const SCRUBBED_BYTES_MIN: usize = 4;
 /// A setting with one of these in its name decides who gets a password.
-const DESTINATIONS: [&str; 8] = ["host", "port", "url", "uri", "ssl", "tls", "insecure", "protocol"];
+const DESTINATIONS: [&str; 9] = ["host", "port", "url", "uri", "ssl", "tls", "cert", "insecure", "protocol"];
 
 /// Whether answers leave this value out. A value that is just one placeholder tells nothing.
 pub fn is_hidden(name: &str, value: &str) -> bool {
@@ -26,7 +27,7 @@ pub fn shown(config: &Config) -> Config {
 /// Puts the stored secrets where a request has [`HIDDEN`], so that a client can send back what it has read.
 ///
 /// Another user must not work with the author's password, and no user may send an unseen password to another host.
-pub fn restore(config: &mut Config, stored: Option<&Definition>, user: &User) -> Result<(), Error> {
+pub fn restore(config: &mut Config, stored: Option<&Definition>, user: &User, keys: &Keys) -> Result<(), Error> {
     let hidden = Vec::from_iter(config.iter().filter(|(_, value)| *value == HIDDEN).map(|(name, _)| name.clone()));
     let Some(first) = hidden.first() else { return Ok(()) };
     let refusal = |name: &str, why: &str| Code::BadRequest.error(format!("Give the real value of {name:?}: {why}."));
@@ -34,11 +35,12 @@ pub fn restore(config: &mut Config, stored: Option<&Definition>, user: &User) ->
     if stored.author != user.name {
         return Err(refusal(first, "only the connector's author may keep a hidden value"));
     }
+    let stored = keys.open(stored).map_err(|_| refusal(first, "this worker lacks the secret that has encrypted it"))?;
     for name in &hidden {
-        let value = stored.config.get(name).ok_or_else(|| refusal(name, "the connector has no such value"))?;
+        let value = stored.get(name).ok_or_else(|| refusal(name, "the connector has no such value"))?;
         config.insert(name.clone(), value.clone());
     }
-    let mut changed = config.keys().chain(stored.config.keys()).filter(|name| config.get(*name) != stored.config.get(*name));
+    let mut changed = config.keys().chain(stored.keys()).filter(|name| config.get(*name) != stored.get(*name));
     let moved = changed.find(|name| DESTINATIONS.iter().any(|word| name.contains(word)));
     moved.map_or(Ok(()), |name| Err(refusal(first, &format!("a hidden value does not outlast a change of {name:?}"))))
 }

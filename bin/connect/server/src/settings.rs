@@ -3,6 +3,7 @@
 use crate::host::Folders;
 use crate::limits::{WORKER_GROUP_CHARS_MAX, WORKER_STACK_BYTES};
 use crate::placeholders::Providers;
+use crate::sealing::{Keys, SECRET, SECRET_FILE};
 use ottla_client::REGISTRY_URL;
 use ottla_connect_data::{Config, Converter, Part};
 use ottla_connect_runtime::Names;
@@ -31,7 +32,7 @@ const ADVERTISED_HOST: &str = "rest.advertised.host.name";
 const ADVERTISED_PORT: &str = "rest.advertised.port";
 const ADVERTISED_SCHEME: &str = "rest.advertised.listener";
 
-const DEFAULTS: [(&str, &str); 19] = [
+const DEFAULTS: [(&str, &str); 21] = [
     ("authentication.method", "NONE"),
     ("bootstrap.servers", "localhost:9092"),
     ("config.storage.replication.factor", "-1"),
@@ -45,6 +46,8 @@ const DEFAULTS: [(&str, &str); 19] = [
     ("ottla.log.format", "human"),
     ("ottla.log.level", "info"),
     ("ottla.login.mechanisms", ""),
+    (SECRET, ""),
+    (SECRET_FILE, ""),
     (ADVERTISED_HOST, ""),
     (ADVERTISED_SCHEME, ""),
     (ADVERTISED_PORT, ""),
@@ -69,6 +72,7 @@ pub struct Settings {
     /// The folders with certificates and keys for connectors.
     pub tls_files: Folders,
     pub providers: Providers,
+    pub keys: Keys,
 }
 
 impl Settings {
@@ -77,6 +81,7 @@ impl Settings {
         let (defaults, suggestions, protections) = (&DEFAULTS, CONVERTERS.to_vec(), &PROTECTIONS);
         let known = Vocabulary { product: &CONNECT, defaults, suggestions, is_known, usual_name: |name| name, protections };
         let (values, warnings) = sources.gather(&known)?;
+        let keys = Keys::read(&values)?;
         let settings = Settings {
             warnings,
             group: values.id("group.id", WORKER_GROUP_CHARS_MAX)?,
@@ -85,7 +90,8 @@ impl Settings {
             session_timeout: Duration::from_millis(values.number("session.timeout.ms", 100..=3_600_000)?),
             files: Folders::new(PATHS, values.list(PATHS), [own_files(sources, &values), tls_places(&values)].concat())?,
             tls_files: Folders::new(TLS_PATHS, values.list(TLS_PATHS).chain(values.list(PATHS)), own_files(sources, &values))?,
-            providers: Providers::new(&values, sources.variables.clone()),
+            providers: Providers::new(&values, sources.variables.clone(), keys.clone()),
+            keys,
             server: Arc::new(ServerSettings::read(&CONNECT, values)?),
         };
         settings.check_converters()?;
@@ -151,9 +157,9 @@ fn is_known(name: &str) -> bool {
     DEFAULTS.iter().any(|(known, _)| *known == name) || (is_plain && is_of_family) || is_provider_setting(name)
 }
 
-/// The files with the worker's own login.
+/// The files with the worker's own login and secret.
 fn own_files(sources: &Sources, values: &Values) -> Vec<std::path::PathBuf> {
-    let keys = ["ssl.keystore.location", "ssl.key.location", "schema.registry.ssl.keystore.location"]
+    let keys = ["ssl.keystore.location", "ssl.key.location", "schema.registry.ssl.keystore.location", SECRET_FILE]
         .map(|name| values.text(name).into());
     sources.file.iter().chain(&keys).filter_map(|path| path.canonicalize().ok()).collect()
 }

@@ -166,7 +166,7 @@ impl Task {
 
     fn attempt(&self) -> Error {
         let definition = &self.stored.definition;
-        let loaded = Loaded::new(&self.worker.settings, &definition.config);
+        let loaded = Loaded::open(&self.worker.settings, definition);
         {
             let mut report = lock(&self.handover.report);
             // The new scrubber may not know the secrets in older texts.
@@ -186,7 +186,7 @@ impl Task {
     }
 
     fn measure(&self) {
-        let loaded = Loaded::new(&self.worker.settings, &self.stored.definition.config);
+        let loaded = Loaded::open(&self.worker.settings, &self.stored.definition);
         let Some(connector) = &loaded.connector else { return };
         let report = Arc::new(Mutex::new(Report { scrubber: loaded.scrubber.clone(), ..Report::default() }));
         let host = TaskHost::new(&self.worker, &self.stored.definition, Leash::until(&self.stop), report.clone());

@@ -6,7 +6,6 @@ use crate::limits::WORKER_JOB_MAX;
 use crate::loaded::{CLASS, Loaded, class_of};
 use crate::metastore::Definition;
 use crate::ownership;
-use crate::secrets::is_hidden;
 use crate::worker::Worker;
 use ottla_client::protocol::ErrorCode;
 use ottla_connect_data::{Config, Problem, Report, Settings};
@@ -20,9 +19,6 @@ use ottla_service::user::User;
 use std::sync::Arc;
 use std::time::Instant;
 
-const STORED_SECRET: &str = "Each user who may read the workers' command topic can read this value, also with an ACL on all topics. \
-    To keep it out, set the worker's config.providers, and use a placeholder such as ${env:NAME} or ${file:PATH:KEY}.";
-
 pub struct Validation {
     pub definition: Definition,
     pub report: Report,
@@ -35,11 +31,11 @@ impl Validation {
     /// Fails only if the brokers don't answer in time.
     pub fn run(worker: &Arc<Worker>, user: &User, name: &str, config: Config) -> Result<Validation, Error> {
         let loaded = Loaded::new(&worker.settings, &config);
-        let definition = Definition { name: name.to_owned(), config, author: user.name.clone(), ..Definition::default() };
+        let (author, file) = (user.name.clone(), ownership::file_of(worker, &config));
+        let mut definition = Definition { name: name.to_owned(), author, file, ..Definition::default() };
+        let unsealed = worker.settings.keys.seal(&mut definition, config);
         let mut validation =
             Validation { definition, report: loaded.report.clone(), is_denied: false, deadline: Instant::now() + WORKER_JOB_MAX };
-        let secrets = validation.definition.config.iter().filter(|(name, value)| is_hidden(name, value));
-        validation.report.warnings.extend(secrets.map(|(name, _)| Problem::new(name, STORED_SECRET)));
         match loaded.connector.as_ref().map(|connector| validation.check(worker, user, connector, &loaded)) {
             Some(Err(Error { code: code @ (Code::TopicDenied | Code::Refused), message })) => {
                 validation.is_denied = code == Code::TopicDenied;
@@ -52,6 +48,7 @@ impl Validation {
         for problem in validation.report.problems.iter_mut().chain(&mut validation.report.warnings) {
             problem.message = loaded.scrubber.scrub(&problem.message);
         }
+        validation.report.problems.extend(unsealed);
         Ok(validation)
     }
 
@@ -69,7 +66,6 @@ impl Validation {
     fn check(&mut self, worker: &Arc<Worker>, user: &User, connector: &Connector, loaded: &Loaded) -> Result<(), Error> {
         // Its time runs from here, so the brokers and the database share one deadline.
         let host = TaskHost::for_request(worker, &Definition { author: None, ..self.definition.clone() }, loaded);
-        self.definition.file = ownership::file_of(worker, &self.definition.config);
         if let Some(problem) = conflict(worker, user, &self.definition)? {
             self.report.problems.push(problem);
             return Ok(());

@@ -41,7 +41,7 @@ pub fn operation_of(access: Access) -> Operation {
     }
 }
 
-/// The command topic has the passwords of all connectors, and a foreign record would harm the other internal topics.
+/// The command topic has the settings of all connectors, and a foreign record would harm the other internal topics.
 pub fn refuse_internal(topic: &str) -> Result<()> {
     let refusal = |_| Err(Error::Fatal(format!("topic {topic} is internal, so no connector may use it; choose another topic")));
     internal::topic(topic).map_or(Ok(()), refusal)

@@ -85,7 +85,7 @@ pub fn patch(call: &Call) -> Reply {
 
 fn save(call: &Call, name: &str, mut config: Config, old: Option<&Stored>, state: Target) -> Reply {
     body::add_name(&mut config, name)?;
-    secrets::restore(&mut config, old.map(|old| &*old.definition), &call.user)?;
+    secrets::restore(&mut config, old.map(|old| &*old.definition), &call.user, &call.worker.settings.keys)?;
     body::check_size(&config)?;
     let classes = old.and_then(|old| class_of(&old.definition.config)).zip(class_of(&config));
     if classes.is_some_and(|(old, new)| old.name != new.name) {

@@ -82,7 +82,7 @@ fn alone<T>(call: &Call, change: &Change<'_>, job: impl FnOnce(&Connector, &Io) 
 }
 
 fn run<T>(call: &Call, definition: &Definition, job: impl FnOnce(&Connector, &Io) -> runtime::Result<T>) -> Result<T, Error> {
-    let loaded = Loaded::new(&call.worker.settings, &definition.config);
+    let loaded = Loaded::open(&call.worker.settings, definition);
     let host = TaskHost::for_request(&call.worker, definition, &loaded);
     host.prepare().and_then(|()| job(loaded.connector()?, &host.into_io())).map_err(|error| {
         let code = if matches!(error, runtime::Error::Fatal(_)) { Code::BadRequest } else { Code::Unavailable };

@@ -37,7 +37,12 @@ pub fn validate(call: &Call) -> Reply {
         return Err(Code::BadRequest.error(format!("Set {CLASS} to the class in the path, {}.", class.name)));
     }
     let name = config.get("name").map_or("", |name| name.trim()).to_owned();
-    secrets::restore(&mut config, call.worker.find(&name).as_ref().map(|old| &*old.definition), &call.user)?;
+    secrets::restore(
+        &mut config,
+        call.worker.find(&name).as_ref().map(|old| &*old.definition),
+        &call.user,
+        &call.worker.settings.keys,
+    )?;
     body::check_size(&config)?;
     let shown = secrets::shown(&config);
     let wrong_name = body::add_name(&mut config, &name).err();

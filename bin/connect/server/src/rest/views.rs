@@ -84,7 +84,9 @@ pub fn notices(call: &Call) -> Reply {
 }
 
 pub fn deletion_notice(worker: &Worker, stored: &Stored) -> Option<String> {
-    let loaded = Loaded::new(&worker.settings, &stored.definition.config);
+    // The notice of a slot needs no password.
+    let config = worker.settings.keys.open(&stored.definition).unwrap_or_else(|_| stored.definition.config.clone());
+    let loaded = Loaded::new(&worker.settings, &config);
     let notice = loaded.connector?.deletion_notice()?;
     Some(if stored.is_held { HELD_NOTICE.to_owned() } else { loaded.scrubber.scrub(&notice) })
 }
