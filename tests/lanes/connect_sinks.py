@@ -6,6 +6,7 @@ import json
 import signal
 import subprocess
 
+import connect_sinks_mixups
 import connect_sinks_restore
 import connect_sinks_targets
 from brokers import binary, main, with_parent
@@ -232,6 +233,7 @@ def a_frozen_worker_overwrites_nothing(site):
 
 CASES = [
     *connect_sinks_targets.CASES,
+    *connect_sinks_mixups.CASES,
     change_events_need_no_transform_and_keep_large_values,
     only_committed_records_arrive_and_the_group_has_the_offsets,
     a_bad_record_stops_a_sink,

@@ -103,7 +103,7 @@ def postgres_truncates_only_from_one_partition(site):
     for kind in (Cache, Index):
         kind(site, sink.topic).start().wait_failure("truncated")
     site.produce(site.topic("spread", 2), {1: "a"}, "--partition", "1")
-    Table(site, "spread").start({"truncate.enabled": "true"}).wait_failure("several partitions")
+    Table(site, "spread").start({"truncate.enabled": "true", "ottla.custom.partitioner": "true"}).wait_failure("several partitions")
 
 
 def postgres_ends_the_session_of_a_frozen_worker(site):
@@ -200,16 +200,17 @@ def search_retries_items_that_an_index_cannot_take(site):
 
 
 def search_stops_when_offsets_no_longer_order_a_key(site):
+    custom = {"ottla.custom.partitioner": "true"}
     grown, moved = Index(site, site.topic("grown")), Index(site, site.topic("moved", 2))
     for sink in (grown, moved):
         site.produce(sink.topic, {1: "a", 2: "b"}, "--partition", "0")
-        sink.start().wait_notes({1: "a", 2: "b"})
+        sink.start(custom).wait_notes({1: "a", 2: "b"})
     expect_equal(site.search.ask("GET", "/grown/_doc/2")["_version"] >> 12, 1)
     ottla(site.cluster, "topic", "create-partitions", "grown", "--partitions", "2")
     site.produce("moved", {2: "elsewhere"}, "--partition", "1")
     grown.wait_failure("more partitions")
     moved.wait_failure("another partition", "write.method=upsert")
-    moved.start({"write.method": "upsert"}).wait_notes({1: "a", 2: "elsewhere"})
+    moved.start(custom | {"write.method": "upsert"}).wait_notes({1: "a", 2: "elsewhere"})
 
 
 def search_upserts_and_keeps_logs(site):

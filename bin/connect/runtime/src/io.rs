@@ -65,6 +65,12 @@ impl Io {
         &self.names
     }
 
+    /// The same under a name that no connector can have.
+    pub(crate) fn without_group(&self, name: &str) -> Io {
+        let names = Names { group: String::new(), connector: name.to_owned(), ..self.names().clone() };
+        Io { names: Rc::new(names), ..self.clone() }
+    }
+
     /// Changes the status.
     pub fn status(&self, mut change: impl FnMut(&mut Status)) {
         self.report(&mut change);

@@ -41,6 +41,6 @@ pub use host::{Access, FilePart, Host, HttpRequest, HttpResponse, Level, Link, T
 pub use io::{Io, Names};
 pub use mutant::Mutant;
 pub use offset_store::OFFSETS_CONFIGS;
-pub use sink::{Keeping, Outcome, Sink, SinkConnector, SinkRecord, Swap};
+pub use sink::{Destination, Effect, Keeping, Outcome, Sink, SinkConnector, SinkRecord, Swap};
 pub use source::{Batch, Source, SourceConnector};
 pub use status::{Counters, Outage, Status};

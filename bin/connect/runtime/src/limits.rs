@@ -26,3 +26,9 @@ pub const SILENCE_MAX: Duration = Duration::from_secs(30);
 pub const PAUSE_MAX: Duration = Duration::from_secs(5);
 /// The brokers abort the transaction of a dead task after this time, unless another task starts before.
 pub const TRANSACTION_MS_MAX: i32 = 60_000;
+/// A sink remembers so many pairs of a topic and its table, index or keyspace. Then it asks the target again.
+pub const CLAIMS_MAX: usize = 10_000;
+/// The list of the sinks and topics of one table, index or keyspace.
+pub const WRITERS_BYTES_MAX: usize = 1 << 20;
+/// The dead letters of the records that a target has lost. The state has a note on each.
+pub const RECALLED_LETTERS_MAX: usize = 100_000;

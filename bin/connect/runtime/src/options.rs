@@ -9,6 +9,8 @@ use ottla_connect_data::{JavaRegex, Settings};
 use std::collections::BTreeSet;
 
 pub(crate) const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
+pub(crate) const CUSTOM_PARTITIONER: &str = "ottla.custom.partitioner";
+pub(crate) const SHARED_TARGET: &str = "ottla.shared.target";
 pub(crate) const TOPIC_RULE: &str = "1 to 249 of the characters a-z, A-Z, 0-9, '.', '_' and '-'";
 /// A dead letter is larger than its original, which may also have been compressed.
 const DEAD_LETTER_BYTES: &str = "33554432";
@@ -94,6 +96,8 @@ pub(crate) struct SinkJob {
     pub(crate) dead_letters: Option<DeadLetters>,
     /// Where a new connector begins: [`EARLIEST`] or [`LATEST`].
     pub(crate) start: i64,
+    pub(crate) checks_placement: bool,
+    pub(crate) shares_target: bool,
 }
 
 pub(crate) struct DeadLetters {
@@ -106,6 +110,8 @@ impl SinkJob {
         settings.only("consumer.override.isolation.level", "read_committed");
         let mut job = SinkJob {
             class,
+            checks_placement: !settings.boolean(CUSTOM_PARTITIONER, false) && connector.needs_fixed_partitions(),
+            shares_target: settings.boolean(SHARED_TARGET, false),
             connector,
             pipeline: Pipeline::read_for_sink(settings),
             tolerance: Tolerance::read(settings),

@@ -36,11 +36,14 @@ pub(super) struct Place {
     pub(super) last: Option<(i64, u32)>,
     /// Of a sink that deletes by key: no tombstone that the target needs was compacted before this time.
     pub(super) current_ms: Option<i64>,
+    /// A bit for each known partitioner that would have put one of its records elsewhere.
+    #[serde(default)]
+    pub(super) missed: u8,
 }
 
 impl Place {
     pub(super) fn new(topic_id: impl ToString, offset: i64) -> Place {
-        Place { topic_id: topic_id.to_string(), offset, last: None, current_ms: None }
+        Place { topic_id: topic_id.to_string(), offset, last: None, current_ms: None, missed: 0 }
     }
 }
 
@@ -104,8 +107,10 @@ pub(super) struct State {
     pub(super) letters: u64,
     /// How many of them the last order of a replay has missed. Negative if their topic had more.
     pub(super) missing_letters: i64,
-    /// The records after `done` that have a dead letter. No task delivers them, or writes another one.
-    pub(super) lettered: BTreeMap<String, BTreeSet<i64>>,
+    /// Offset and checksum of the records after `done` that have a dead letter. No task delivers them, or writes another one.
+    pub(super) lettered: BTreeMap<String, BTreeSet<(i64, u32)>>,
+    /// The offsets that the group has last got, by the topic's id and the partition.
+    pub(super) copied: BTreeMap<String, i64>,
     /// Whether a user has reset the offsets since the last start.
     pub(super) is_reset: bool,
     /// The offsets that a user has set or forgotten since then.

@@ -1,14 +1,17 @@
 //! A dead letter: the bytes of a bad record, and then Connect's headers about it. All go to partition 0, so they stay in order.
 
-use super::checkpoint::{Checkpoint, Place, REPLAY_KEY};
+use super::checkpoint::{Checkpoint, Place, REPLAY_KEY, State, key_of};
 use super::inputs::Original;
+use super::resume::misfit;
 use crate::bad_record::Fault;
+use crate::limits::RECALLED_LETTERS_MAX;
 use crate::options::DeadLetters;
 use crate::partitions::{bound, describe, high_watermark, scan};
 use crate::pipeline::RawRecord;
 use crate::{Access, Io, Result};
 use ottla_client_core::offsets::EARLIEST;
 use ottla_client_core::{Flow, Found, TopicPartition};
+use std::collections::BTreeMap;
 
 const PREFIX: &str = "__connect.errors.";
 
@@ -44,6 +47,40 @@ impl DeadLetters {
             io.warn(&format!("topic {} was replaced, so a replay delivers all its letters, also replayed ones", self.topic));
         }
         Ok(place)
+    }
+
+    /// A target that has fallen back gets records again. This notes those that have a letter, so that only a replay delivers them.
+    pub(super) async fn recall(&self, io: &Io, position: &Checkpoint, state: &mut State) -> Result<()> {
+        let Some(done) = state.done.as_ref().filter(|_| state.letters > 0 && !state.is_reset) else { return Ok(()) };
+        let again = |key: &str| Some(position.places.get(key)?.offset..done.places.get(key)?.offset).filter(|it| !it.is_empty());
+        if position.places.keys().all(|key| again(key).is_none()) {
+            return Ok(());
+        }
+        let range = position.places[REPLAY_KEY].offset..high_watermark(io, &self.partition()).await?;
+        let (mut replayed, mut notes) = (BTreeMap::new(), Vec::new());
+        scan(io, &self.partition(), range, &mut |found| {
+            let Some(Original { at, offset, raw }) = unwrap(io, found) else { return Flow::More };
+            let (key, checksum) = (key_of(&at), raw.checksum());
+            // A letter that has failed in a replay has a later one.
+            notes.extend(
+                replayed.remove(&(at.clone(), offset, checksum)).map(|earlier| (REPLAY_KEY.to_owned(), (earlier, checksum))),
+            );
+            if again(REPLAY_KEY).is_some_and(|range| range.contains(&found.offset)) {
+                replayed.insert((at, offset, checksum), found.offset);
+            }
+            if !state.edits.contains_key(&key) && again(&key).is_some_and(|range| range.contains(&offset)) {
+                notes.push((key, (offset, checksum)));
+            }
+            if notes.len().max(replayed.len()) > RECALLED_LETTERS_MAX { Flow::Enough } else { Flow::More }
+        })
+        .await?;
+        if notes.len().max(replayed.len()) > RECALLED_LETTERS_MAX {
+            return Err(misfit(io, &format!("the target has fallen back by more than {RECALLED_LETTERS_MAX} dead letters")));
+        }
+        for (key, note) in notes {
+            state.lettered.entry(key).or_default().insert(note);
+        }
+        Ok(())
     }
 
     /// A letter comes with the marker of its transaction, so a single deleted offset was none.

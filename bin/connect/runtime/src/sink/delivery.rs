@@ -4,15 +4,15 @@
 
 use super::checkpoint::{Checkpoint, REPLAY_KEY, State, partition_of};
 use super::inputs::{Item, Original, Round};
-use super::{Keeping, Outcome, Sink, SinkRecord, Swap, dead_letter};
+use super::{Destination, Keeping, Outcome, Sink, SinkRecord, Swap, dead_letter, placement, writers};
 use crate::bad_record::Fault;
 use crate::limits::EXPANDED_BYTES_MAX;
 use crate::offset_store::OffsetStore;
 use crate::options::{DEAD_LETTER_TOPIC, SinkJob};
-use crate::partitions::{Topics, all_of};
+use crate::partitions::Topics;
 use crate::pipeline::Pipeline;
 use crate::{Access, Counters, Error, Io, Mutant, Result};
-use ottla_client_core::offsets::{Committed, Committer};
+use ottla_base::protocol::Text;
 use ottla_connect_data::Record;
 use ottla_connect_data::envelope::Omissions;
 use std::collections::BTreeSet;
@@ -51,6 +51,8 @@ pub(super) struct Delivery<'a> {
     pub(super) position: Checkpoint,
     /// The text of the target's checkpoint.
     pub(super) in_target: Option<String>,
+    /// Where the task may write which topic.
+    pub(super) claims: BTreeSet<(Destination, Text)>,
 }
 
 impl Delivery<'_> {
@@ -63,28 +65,19 @@ impl Delivery<'_> {
         self.next_round();
         self.store.commit(&self.state.json()).await?;
         self.write(&[]).await?;
+        self.check_group().await?;
         self.state.is_reset = false;
         self.state.edits.clear();
-        self.commit().await
+        self.commit_with_copy().await
     }
 
-    /// Commits the position if the cluster lacks it.
-    pub(super) async fn settle(&mut self) -> Result<()> {
-        if self.state.done.as_ref() == Some(&self.position) { Ok(()) } else { self.commit().await }
-    }
-
-    /// Commits the state, the queued dead letters, and the group's copy of the offsets.
+    /// Commits the state and the queued dead letters.
     pub(super) async fn commit(&mut self) -> Result<()> {
         self.state.lettered.retain(|key, offsets| {
-            *offsets = offsets.split_off(&self.position.places.get(key).map_or(i64::MAX, |place| place.offset));
+            *offsets = offsets.split_off(&(self.position.places.get(key).map_or(i64::MAX, |place| place.offset), 0));
             !offsets.is_empty()
         });
-        if self.state.done.as_ref() != Some(&self.position) {
-            let offset = |at| self.position.offset(&at).map(|offset| (at, Committed::at(offset)));
-            let offsets = all_of(self.topics).into_iter().filter_map(offset).collect();
-            self.store.producer.add_offsets(&self.io.names().consumer_group(), Committer::OUTSIDE, &offsets)?;
-            self.state.done = Some(self.position.clone());
-        }
+        self.state.done = Some(self.position.clone());
         self.store.commit(&self.state.json()).await
     }
 
@@ -138,7 +131,7 @@ impl Delivery<'_> {
         {
             let fate = match &item.original {
                 None => Fate::NoRecord,
-                Some(_) if self.state.lettered.get(&*item.key).is_some_and(|it| it.contains(&item.offset)) => Fate::Skipped,
+                Some(original) if self.has_letter(&item, original) => Fate::Skipped,
                 // The topic chooses the table or index, and any writer of dead letters can name one.
                 Some(original) if *item.key == *REPLAY_KEY && !self.job.reads(&original.at.topic)? => {
                     Fate::Bad(Fault::new(PUT, self.job.class, &"the connector does not read this topic"))
@@ -151,9 +144,19 @@ impl Delivery<'_> {
                     self.convert(original, &mut bytes).await?
                 }
             };
+            if let (Fate::Pending(record), Some(original)) = (&fate, &item.original) {
+                if *item.key != *REPLAY_KEY {
+                    placement::check(self, &item.key, original).await?;
+                }
+                writers::claim(self, record).await?;
+            }
             entries.push(Entry { item, fate });
         }
         Ok(entries)
+    }
+
+    fn has_letter(&self, item: &Item, original: &Original) -> bool {
+        self.state.lettered.get(&*item.key).is_some_and(|all| all.contains(&(item.offset, original.raw.checksum())))
     }
 
     /// Adds the size of the record to `total`.
@@ -198,7 +201,7 @@ impl Delivery<'_> {
             if let Some(letters) = &self.job.dead_letters {
                 self.io.check_right(&letters.topic, Access::Write).await?;
                 dead_letter::wrap(self.io, original, fault).add_to(&mut self.store.producer, letters.partition())?;
-                self.state.lettered.entry(item.key.to_string()).or_default().insert(item.offset);
+                self.state.lettered.entry(item.key.to_string()).or_default().insert((item.offset, original.raw.checksum()));
                 self.state.letters += 1;
             }
             *fate = Fate::Skipped;

@@ -21,7 +21,7 @@ const FETCH: Options = Options { is_committed: true, wait_ms: 500, bytes: 4 << 2
 /// A read returns after this time, even if no broker has answered.
 const READ_TIME: Duration = Duration::from_secs(1);
 /// A deposed leader names an old end of its partition for less than this time.
-const DEPOSITION_TIME: Duration = Duration::from_secs(15);
+pub(super) const DEPOSITION_TIME: Duration = Duration::from_secs(15);
 /// An idle sink commits so often that it is not behind.
 const STAMP_INTERVAL_MS: u64 = 60_000;
 

@@ -7,16 +7,20 @@ mod checkpoint;
 mod compaction;
 mod dead_letter;
 mod delivery;
+mod group;
 mod inputs;
 mod notices;
 pub(crate) mod offsets;
+mod placement;
 mod resume;
 pub(crate) mod task;
+mod writers;
 
 use crate::{Findings, Io, Work};
 use ottla_client_core::TopicPartition;
 use ottla_connect_data::Record;
 use ottla_connect_data::envelope::Omissions;
+use serde::{Deserialize, Serialize};
 
 /// A sink with its settings.
 pub trait SinkConnector {
@@ -51,6 +55,43 @@ pub trait Sink {
     /// Writes the records, of which there may be none, and replaces the checkpoint. If the target does not have the expected one,
     /// it writes nothing, and fails with an outage.
     fn write<'a>(&'a mut self, records: &'a [SinkRecord], swap: Swap<'a>) -> Work<'a, Outcome>;
+
+    /// Where a record goes. `None` if it is bad, or if sinks can't harm each other there.
+    fn destination(&self, _record: &SinkRecord) -> Option<Destination> {
+        None
+    }
+
+    /// The same result for all names of one destination.
+    fn full_name<'a>(&'a mut self, name: &'a str) -> Work<'a, String> {
+        Box::pin(async move { Ok(name.to_owned()) })
+    }
+
+    /// The command with which a person deletes the checkpoint. Only a sink with destinations needs one.
+    fn removal(&self) -> String {
+        String::new()
+    }
+}
+
+/// A table, an index or a keyspace.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub struct Destination {
+    /// Its name in the target.
+    pub name: String,
+    /// Records of one sink that differ in this get the same name only by accident.
+    pub spelling: String,
+    /// The most that the sink may do there.
+    pub effect: Effect,
+}
+
+/// What a sink does to rows that exist.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+pub enum Effect {
+    /// Nothing.
+    Appends,
+    /// It replaces or deletes those with its keys.
+    Replaces,
+    /// It may remove all.
+    Truncates,
 }
 
 /// How a target keeps its checkpoint.

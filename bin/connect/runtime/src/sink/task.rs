@@ -10,6 +10,7 @@ use crate::options::{DeadLetters, SinkJob};
 use crate::partitions::{Topics, high_watermark, scan};
 use crate::{Access, Error, Io, Result, outage};
 use ottla_client_core::{Flow, Found};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// The task looks for new topics and partitions, and for its checkpoint, so often. Without any topic, it looks after each read.
@@ -17,7 +18,7 @@ const REFRESH_INTERVAL: Duration = Duration::from_secs(5);
 
 /// One attempt. `Ok` asks for another one, because the topics have changed.
 pub(crate) async fn run(io: &Io, job: &SinkJob, store: &mut OffsetStore) -> Result<()> {
-    let state = State::read(store.take_over().await?)?;
+    let mut state = State::read(store.take_over().await?)?;
     let topics = &find_topics(io, job, &Topics::new()).await?;
     let mut sink = job.connector.open(io).await?;
     let in_target = sink.checkpoint().await?;
@@ -37,9 +38,10 @@ pub(crate) async fn run(io: &Io, job: &SinkJob, store: &mut OffsetStore) -> Resu
             letters.warn_of_expiry(io, place.offset).await?;
         }
         position.places.insert(REPLAY_KEY.to_owned(), place);
+        letters.recall(io, &position, &mut state).await?;
     }
-    let mut delivery = Delivery { io, job, topics, store, sink, pipeline: job.pipeline.clone(), state, position, in_target };
-    notices::check_group(&mut delivery).await?;
+    let (pipeline, claims) = (job.pipeline.clone(), BTreeSet::new());
+    let mut delivery = Delivery { io, job, topics, store, sink, pipeline, state, position, in_target, claims };
     delivery.begin().await?;
     let missing = job.topics.iter().find(|topic| !topics.contains_key(topic.as_str()));
     let activity = missing.map(|topic| format!("waits for topic {topic}, which does not exist"));
@@ -91,7 +93,8 @@ async fn follow(delivery: &mut Delivery<'_>) -> Result<()> {
             compaction::check(delivery, &round.gaps).await?;
         }
         let has_records = round.items.iter().any(|item| item.original.is_some());
-        if round.items.is_empty() {
+        let is_idle = round.items.is_empty();
+        if is_idle {
             delivery.settle().await?;
         } else {
             let lag = inputs.lag().map(|lag| lag.saturating_add(round.items.len() as u64));
@@ -111,8 +114,10 @@ async fn follow(delivery: &mut Delivery<'_>) -> Result<()> {
             if job.connector.keeping() != Keeping::Nowhere && delivery.sink.checkpoint().await? != delivery.in_target {
                 return Err(Error::Outage("the connector's offsets in the target have changed".to_owned()));
             }
-            if !has_records {
-                notices::check_group(delivery).await?;
+            if is_idle {
+                delivery.check_group().await?
+            } else {
+                delivery.settle().await?
             }
             refreshed = io.now();
         }

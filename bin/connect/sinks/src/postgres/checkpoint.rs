@@ -1,7 +1,7 @@
 //! The table with a row for each connector's checkpoint. It is in the session's default schema.
 
 use super::names::TableName;
-use ottla_connect_postgres::{OFFSETS_TABLE, Statement};
+use ottla_connect_postgres::{OFFSETS_TABLE, Statement, quote_literal};
 use ottla_connect_runtime::{Io, Mutant, Swap};
 
 const ITS_ROW: &str = "group_id = $1 AND connector = $2";
@@ -18,6 +18,11 @@ pub(super) fn creation() -> String {
 
 pub(super) fn read(io: &Io) -> Statement {
     statement(io, format!("SELECT checkpoint FROM {OFFSETS_TABLE} WHERE {ITS_ROW}"), &[])
+}
+
+pub(super) fn removal(io: &Io) -> String {
+    let [group, connector] = [&io.names().group, &io.names().connector].map(|name| quote_literal(name));
+    format!("DELETE FROM {OFFSETS_TABLE} WHERE group_id = {group} AND connector = {connector}")
 }
 
 /// Changes one row, or none if it has another checkpoint. The row's lock then keeps other workers out until the commit.

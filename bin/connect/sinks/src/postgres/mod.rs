@@ -21,7 +21,9 @@ use names::{FORMAT, TableName};
 use options::{InsertMode, KeyMode, Options};
 use ottla_connect_data::Settings;
 use ottla_connect_postgres::{Answer, ServerError, Session, Statement};
-use ottla_connect_runtime::{Error, Findings, Io, Keeping, Outcome, Result, Sink, SinkConnector, SinkRecord, Swap, Work};
+use ottla_connect_runtime::{
+    Destination, Effect, Error, Findings, Io, Keeping, Outcome, Result, Sink, SinkConnector, SinkRecord, Swap, Work,
+};
 use row::{Operation, Row};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -152,6 +154,26 @@ struct PostgresSink {
 }
 
 impl Sink for PostgresSink {
+    fn destination(&self, record: &SinkRecord) -> Option<Destination> {
+        let effect = match &*self.options {
+            Options { truncates: true, .. } => Effect::Truncates,
+            Options { deletes: false, insert_mode: InsertMode::Insert, .. } => Effect::Appends,
+            Options { .. } => Effect::Replaces,
+        };
+        Some(Destination { name: self.options.table(record).ok()?.to_string(), spelling: String::new(), effect })
+    }
+
+    fn full_name<'a>(&'a mut self, name: &'a str) -> Work<'a, String> {
+        Box::pin(async move {
+            let answers = self.run(&[Statement::new(table::FULL_NAME, vec![Some(name.to_owned())])]).await?;
+            Ok(answers[0].rows.first().map_or(name, |row| row.text(0)).to_owned())
+        })
+    }
+
+    fn removal(&self) -> String {
+        checkpoint::removal(&self.io)
+    }
+
     fn checkpoint(&mut self) -> Work<'_, Option<String>> {
         Box::pin(async move {
             if !self.has_offsets_table().await? {

@@ -95,7 +95,7 @@ impl Options {
     }
 
     /// Compaction can leave only the tombstone of a delete. So a row goes only where its tombstone would find it.
-    fn table(&self, SinkRecord { record, at, .. }: &SinkRecord) -> Result<TableName, DataError> {
+    pub fn table(&self, SinkRecord { record, at, .. }: &SinkRecord) -> Result<TableName, DataError> {
         let by_value = || self.naming.table(&record.topic, &record.value.value);
         if !self.deletes || !self.naming.needs_source() || record.key.value.is_null() {
             return by_value();

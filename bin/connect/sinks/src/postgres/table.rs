@@ -15,6 +15,11 @@ const DESCRIBE: &str = "\
     LEFT JOIN pg_type t ON t.oid = a.atttypid LEFT JOIN pg_type item ON item.oid = t.typelem AND item.typtype = 'd' \
     WHERE c.oid = to_regclass($1)";
 
+/// The name `$1` with the schema in which the table is, or in which it would be created.
+pub(super) const FULL_NAME: &str = "SELECT format('%I.%I', coalesce(parts[cardinality(parts) - 1], \
+    (pg_identify_object_as_address('pg_class'::regclass, to_regclass($1), 0)).object_names[1], current_schema(), ''), \
+    parts[cardinality(parts)]) FROM parse_ident($1) parts";
+
 pub(super) struct Column {
     /// Without a length, such as `character varying[]`. A domain has that of its base.
     pub type_name: String,

@@ -14,7 +14,9 @@ use commands::{Key, RESERVED};
 use connection::{Commands, Connection, Reply};
 use options::{Kind, Options, URI};
 use ottla_connect_data::{Data, Settings, json};
-use ottla_connect_runtime::{Error, Findings, Io, Keeping, Mutant, Outcome, Result, Sink, SinkConnector, SinkRecord, Swap, Work};
+use ottla_connect_runtime::{
+    Destination, Effect, Error, Findings, Io, Keeping, Mutant, Outcome, Result, Sink, SinkConnector, SinkRecord, Swap, Work,
+};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
@@ -76,6 +78,15 @@ struct RedisSink {
 }
 
 impl Sink for RedisSink {
+    fn destination(&self, record: &SinkRecord) -> Option<Destination> {
+        let pattern = self.options.key(&record.record.topic, b"*").ok().filter(|_| self.options.kind != Kind::Stream)?;
+        Some(Destination { name: String::from_utf8(pattern).ok()?, spelling: String::new(), effect: Effect::Replaces })
+    }
+
+    fn removal(&self) -> String {
+        format!("DEL \"{}\"", self.checkpoint_key.escape_ascii())
+    }
+
     fn checkpoint(&mut self) -> Work<'_, Option<String>> {
         Box::pin(async move { Ok(self.connection.ask("GET", &[&self.checkpoint_key]).await?.text()) })
     }

@@ -13,6 +13,7 @@ mod options;
 mod version;
 
 use crate::document::{Document, Edit, Encoding, complete, incomplete_keys};
+use crate::limits::ID_BYTES_MAX;
 use crate::unchanged::Unchanged;
 use crate::{BadRecords, checkpoint_changed, key};
 use action::{Action, Key, partition_name};
@@ -21,7 +22,9 @@ use checkpoint::{Sent, Stored};
 use client::{Answer, Client, segment, stranger};
 use options::{OnNull, Options, URL};
 use ottla_connect_data::{Data, Schema, Settings, Value, json};
-use ottla_connect_runtime::{Findings, Io, Keeping, Outcome, Result, Sink, SinkConnector, SinkRecord, Swap, Work};
+use ottla_connect_runtime::{
+    Destination, Effect, Findings, Io, Keeping, Outcome, Result, Sink, SinkConnector, SinkRecord, Swap, Work,
+};
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -94,6 +97,20 @@ struct Plan {
 }
 
 impl Sink for SearchSink {
+    fn destination(&self, read @ SinkRecord { record, .. }: &SinkRecord) -> Option<Destination> {
+        let mut name = index::name(&record.topic).ok()?;
+        // The ids of a log begin with its topic, so only an earlier topic or another cluster has the same ones.
+        if self.client.options.ignores_key.is_on(&record.topic) {
+            name = format!("{name}/{}", read.unique_topic());
+            name.truncate(name.floor_char_boundary(ID_BYTES_MAX - 1));
+        }
+        Some(Destination { name, spelling: record.topic.to_string(), effect: Effect::Replaces })
+    }
+
+    fn removal(&self) -> String {
+        format!("DELETE {}", checkpoint::path(&self.client))
+    }
+
     fn checkpoint(&mut self) -> Work<'_, Option<String>> {
         Box::pin(async move {
             self.stored = Stored::read(&self.client).await?;

@@ -170,3 +170,22 @@ fn a_sink_waits_while_its_owner_lacks_a_right() {
         assert_eq!((story.replay().await.is_err(), target()), (true, "a b d".into()));
     });
 }
+
+#[test]
+fn a_target_that_falls_back_makes_no_second_letter() {
+    for is_replayed in [false, true] {
+        tell(&[SINK, LETTERS], async |story| {
+            story.produce("a").await;
+            story.start().await;
+            let earlier = TARGET.with_borrow(Clone::clone);
+            story.produce("b! c").await;
+            if is_replayed {
+                story.replay().await.unwrap();
+            }
+            TARGET.set(earlier);
+            story.wait().await;
+            TARGET.with_borrow_mut(|target| target.mended.push("b!"));
+            assert_eq!((story.replay().await, target()), (Ok(1), "a c b!".into()));
+        });
+    }
+}

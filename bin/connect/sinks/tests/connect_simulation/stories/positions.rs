@@ -2,6 +2,7 @@
 
 use super::probe::{TARGET, target};
 use super::{LETTERS, SINK, TOPIC, tell};
+use crate::agenda::{MS, SECOND};
 use crate::cluster::OFFSETS_TOPIC;
 use ottla_client_core::TopicPartition;
 use ottla_client_core::offsets::{Committed, Committer};
@@ -230,13 +231,11 @@ fn only_a_topic_that_is_created_again_gets_another_incarnation() {
 }
 
 #[test]
-fn a_reset_of_the_group_gets_a_warning() {
-    for is_stopped in [false, true] {
+fn a_reset_of_the_group_stops_a_sink() {
+    for (is_stopped, is_busy) in [(false, false), (false, true), (true, false)] {
         tell(&[SINK], async |story| {
             story.produce("a").await;
             story.start().await;
-            story.produce("b").await;
-            assert!(story.status().warnings.is_empty());
             if is_stopped {
                 story.stop().await;
             }
@@ -244,10 +243,49 @@ fn a_reset_of_the_group_gets_a_warning() {
             story.cluster.client().commit_async("connect-it", Committer::OUTSIDE, &offsets).await.unwrap();
             if is_stopped {
                 story.start().await;
+            } else if is_busy {
+                story.produce("b").await;
             }
-            story.wait().await;
-            story.assert_warns("`ottla connect reset it`");
-            assert_eq!(target(), "a b");
+            story.cluster.it.sleep(25 * SECOND).await;
+            story.assert_fails("`ottla connect reset it`");
+            assert_eq!(story.cluster.client().committed_async("connect-it", None).await.unwrap(), offsets);
+            story.reset().await;
+            assert_eq!(target(), if is_busy { "a b a b" } else { "a a" });
         });
     }
+}
+
+#[test]
+fn a_new_sink_with_keys_writes_no_key_from_two_partitions() {
+    tell(&[SINK, "versions=true"], async |story| {
+        story.produce("a1").await;
+        story.cluster.client().create_partitions_async(TOPIC, 2, None).await.unwrap();
+        story.produce_to(TOPIC, 1, "a2").await;
+        for _ in 0..2 {
+            story.start().await;
+            story.assert_fails("may also be in another partition");
+            assert!(!target().contains(' '));
+        }
+        story.start_with("ottla.custom.partitioner=true").await;
+        assert!(target().contains("a1") && target().contains("a2"));
+    });
+}
+
+#[test]
+fn no_moment_of_a_copy_overwrites_a_reset_of_the_group() {
+    tell(&[SINK], async |story| {
+        story.produce("a").await;
+        story.start().await;
+        let (mut client, it) = (story.cluster.client(), story.cluster.it.clone());
+        let [reset, own] = [0, 1].map(|offset| [(TopicPartition::new(&TOPIC.into(), 0), Committed::at(offset))].into());
+        // Each start makes a copy.
+        for delay_us in (0..40 * MS).step_by(250) {
+            story.worker.run(&story.definition);
+            it.sleep(delay_us).await;
+            client.commit_async("connect-it", Committer::OUTSIDE, &reset).await.unwrap();
+            it.sleep(SECOND).await;
+            assert_eq!(client.committed_async("connect-it", None).await.unwrap(), reset, "after {delay_us} µs");
+            client.commit_async("connect-it", Committer::OUTSIDE, &own).await.unwrap();
+        }
+    });
 }

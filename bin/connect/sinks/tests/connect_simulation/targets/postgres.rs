@@ -11,7 +11,8 @@ const IDLE_IN_TRANSACTION: Duration = Duration::from_secs(30);
 
 #[derive(Clone, Default)]
 struct Content {
-    checkpoint: Option<String>,
+    /// By group. The list of writers has the empty one.
+    checkpoints: BTreeMap<Option<String>, String>,
     rows: Rows,
     effects: Vec<i64>,
 }
@@ -50,9 +51,12 @@ impl Postgres {
     fn execute(&mut self, link: LinkId, sql: &str, parameters: &[Option<String>]) -> Executed {
         let is_about_offsets = sql.contains("ottla_connect_offsets");
         match sql.split(' ').next().unwrap_or_default() {
-            "SELECT" if sql.contains("pg_class") => return Ok((self.columns(parameters[0].as_deref()), "SELECT".into())),
+            "SELECT" if sql.contains("FROM pg_class") => return Ok((self.columns(parameters[0].as_deref()), "SELECT".into())),
             "SELECT" if is_about_offsets => {
-                return Ok((self.committed.checkpoint.iter().map(|text| vec![text.clone()]).collect(), "SELECT".into()));
+                return Ok((
+                    self.committed.checkpoints.get(&parameters[0]).into_iter().map(|text| vec![text.clone()]).collect(),
+                    "SELECT".into(),
+                ));
             }
             "BEGIN" | "SELECT" => {}
             "CREATE" if self.has_offsets_table => return Err("42P07"),
@@ -81,10 +85,11 @@ impl Postgres {
         if self.writer.is_some() {
             return Err("55P03");
         }
-        let stored = &self.committed.checkpoint;
+        let stored = &self.committed.checkpoints.get(&parameters[0]).cloned();
         let matches = stored.is_some() == (verb == "UPDATE") && parameters.get(3).is_none_or(|expected| expected == stored);
         if matches {
-            let content = Content { checkpoint: parameters[2].clone(), ..self.committed.clone() };
+            let mut content = self.committed.clone();
+            content.checkpoints.insert(parameters[0].clone(), parameters[2].clone().expect("a text"));
             self.writer = Some(Writer { link, content, heard: self.now });
         }
         count(matches)
@@ -164,8 +169,7 @@ impl Server for Postgres {
                 self.next_error = Some(if random.below(2) == 0 { "40P01" } else { "53100" });
                 "the target database has a deadlock or a full disk"
             }
-            // A bad record that comes again would get a second dead letter.
-            1 if self.standby.checkpoint.is_some() && self.refused.is_empty() => {
+            1 if !self.standby.checkpoints.is_empty() => {
                 self.crash();
                 self.committed = self.standby.clone();
                 "the target database loses its last commit"

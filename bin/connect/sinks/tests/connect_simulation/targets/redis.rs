@@ -167,8 +167,7 @@ impl Server for Redis {
                 self.touch_watched_keys();
                 "another client touches a key in Redis"
             }
-            // A bad record that comes again would get a second dead letter.
-            2 if !self.on_disk.strings.is_empty() && self.refused.is_empty() => {
+            2 if !self.on_disk.strings.is_empty() => {
                 (self.clients, self.content) = (BTreeMap::new(), self.on_disk.clone());
                 "Redis loses its last transaction"
             }

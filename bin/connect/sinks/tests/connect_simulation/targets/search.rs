@@ -12,8 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Default)]
 pub struct Search {
     batch_size: u64,
-    /// The document of the offsets with its sequence number.
-    offsets: Option<(u64, Json)>,
+    /// The documents of the offsets and the writers, with their sequence numbers.
+    offsets: BTreeMap<String, (u64, Json)>,
     /// The version of each id, and its document unless it is deleted.
     documents: BTreeMap<i32, (u64, Option<Json>)>,
     effects: Vec<i64>,
@@ -47,10 +47,10 @@ impl Search {
     fn answer(&mut self, method: &str, path: &str, body: &[u8]) -> (u16, Json) {
         let (path, query) = path.split_once('?').unwrap_or((path, ""));
         match (method, &Vec::from_iter(path.split('/'))[1..]) {
-            ("GET", ["ottla-connect-offsets", "_doc", _]) => {
-                found(self.offsets.as_ref().map(|(number, source)| (*number, source)))
+            ("GET", ["ottla-connect-offsets", "_doc", id]) => {
+                found(self.offsets.get(*id).map(|(number, source)| (*number, source)))
             }
-            ("PUT", ["ottla-connect-offsets", "_doc", _]) => self.put_offsets(query, body),
+            ("PUT", ["ottla-connect-offsets", "_doc", id]) => self.put_offsets(id, query, body),
             ("GET", [_, "_mapping"]) => (200, json!({"items": {"mappings": {"properties": {}}}})),
             ("GET", [_, "_doc", id]) => {
                 found(self.documents.get(&id.parse().expect("an id")).and_then(|(_, source)| Some((0, source.as_ref()?))))
@@ -60,14 +60,14 @@ impl Search {
         }
     }
 
-    fn put_offsets(&mut self, query: &str, body: &[u8]) -> (u16, Json) {
-        let number = self.offsets.as_ref().map(|(number, _)| *number);
+    fn put_offsets(&mut self, id: &str, query: &str, body: &[u8]) -> (u16, Json) {
+        let number = self.offsets.get(id).map(|(number, _)| *number);
         let fitting = number.map_or("op_type=create".into(), |number| format!("if_seq_no={number}&if_primary_term=1"));
         if !query.is_empty() && query != fitting {
             return (409, error(409, "version_conflict_engine_exception", ""));
         }
         let number = number.map_or(0, |number| number + 1);
-        self.offsets = Some((number, serde_json::from_slice(body).expect("JSON")));
+        self.offsets.insert(id.to_owned(), (number, serde_json::from_slice(body).expect("JSON")));
         (200, json!({"_seq_no": number, "_primary_term": 1}))
     }
 

@@ -1,0 +1,71 @@
+//! The copy of a sink's offsets in the group `connect-NAME`. The sink stops instead of overwriting what a tool has put there.
+
+use super::delivery::Delivery;
+use super::inputs::DEPOSITION_TIME;
+use crate::partitions::all_of;
+use crate::{Error, Result};
+use ottla_client_core::TopicPartition;
+use ottla_client_core::offsets::{Committed, Committer, Positions};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+const PAUSE: Duration = Duration::from_secs(1);
+
+impl Delivery<'_> {
+    /// Commits the position if the cluster or the group lacks it.
+    pub(super) async fn settle(&mut self) -> Result<()> {
+        if self.copy().1 != self.state.copied {
+            // Only the cluster may know that the last batch is complete.
+            if let Err(error) = self.check_group().await {
+                return self.commit().await.and(Err(error));
+            }
+            self.commit_with_copy().await?;
+        }
+        if self.state.done.as_ref() == Some(&self.position) { Ok(()) } else { self.commit().await }
+    }
+
+    pub(super) async fn commit_with_copy(&mut self) -> Result<()> {
+        let (offsets, copied) = self.copy();
+        self.store.producer.add_offsets(&self.io.names().consumer_group(), Committer::OUTSIDE, &offsets)?;
+        self.state.copied = copied;
+        self.commit().await
+    }
+
+    /// Fails if the group has other offsets than the last copy. A deposed coordinator names old ones for a while.
+    pub(super) async fn check_group(&mut self) -> Result<()> {
+        let (io, deadline) = (self.io, self.io.now() + DEPOSITION_TIME);
+        let (group, name) = (io.names().consumer_group(), &io.names().connector);
+        while self.is_moved(&group).await? {
+            if io.now() >= deadline {
+                return Err(Error::Fatal(format!(
+                    "a tool or consumer has changed the offsets of group {group}, but they are only a copy; to move the connector, \
+                     run `ottla connect reset {name}`, or stop it and run `ottla connect offsets {name} --set FILE`; to go on where \
+                     it was, run `ottla group delete {group}` and restart it"
+                )));
+            }
+            io.sleep(PAUSE).await?;
+        }
+        Ok(())
+    }
+
+    async fn is_moved(&mut self, group: &str) -> Result<bool> {
+        if self.state.is_edited() || self.state.copied.is_empty() || self.topics.is_empty() {
+            return Ok(false);
+        }
+        let partitions = all_of(self.topics).into_iter().collect();
+        let found = self.io.ask(|exchange| self.store.producer.poll_committed(exchange, group, &partitions)).await?;
+        let differs =
+            |at| found.get(at).zip(self.state.copied.get(&self.key_by_id(at))).is_some_and(|(it, own)| it.offset != *own);
+        Ok(partitions.iter().any(differs))
+    }
+
+    /// The position as the group and as the state keep it.
+    fn copy(&self) -> (Positions, BTreeMap<String, i64>) {
+        let offsets = all_of(self.topics).into_iter().filter_map(|at| Some((self.position.offset(&at)?, at)));
+        offsets.map(|(offset, at)| ((at.clone(), Committed::at(offset)), (self.key_by_id(&at), offset))).unzip()
+    }
+
+    fn key_by_id(&self, at: &TopicPartition) -> String {
+        format!("{}:{}", self.topics[&at.topic].id, at.partition)
+    }
+}
