@@ -237,7 +237,18 @@ impl Producer {
     ) -> Poll<Result<Positions, Failure>> {
         self.check_writing()?;
         ready!(self.poll_start(exchange))?;
-        self.transaction()?.poll_committed(exchange, group, partitions)
+        self.transaction()?.poll_committed(exchange, group, Some(partitions))
+    }
+
+    /// Sends the transaction's offsets, and then reads those that they will replace. Later commits of others outweigh them, so a
+    /// caller that aborts at an unexpected result overwrites none.
+    #[doc(hidden)]
+    pub fn poll_replaced(&mut self, exchange: &mut Exchange, group: &str) -> Poll<Result<Positions, Failure>> {
+        self.check_writing()?;
+        ready!(self.poll_start(exchange))?;
+        let identity = self.identity;
+        ready!(self.transaction()?.poll_offsets(exchange, identity))?;
+        self.transaction()?.poll_committed(exchange, group, None)
     }
 
     /// Sends the queued records. Ready when all are acknowledged. The caller may add more in the meantime.

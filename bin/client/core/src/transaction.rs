@@ -141,9 +141,9 @@ impl Transaction {
         &mut self,
         exchange: &mut Exchange,
         group: &str,
-        partitions: &BTreeSet<TopicPartition>,
+        partitions: Option<&BTreeSet<TopicPartition>>,
     ) -> Poll<Result<Positions, Failure>> {
-        let request = offsets::committed_request(group, Some(partitions));
+        let request = offsets::committed_request(group, partitions);
         self.group(group).coordinator.poll(exchange, i16::MAX, request, |response| offsets::read_committed(group, &response))
     }
 

@@ -24,10 +24,17 @@ impl Delivery<'_> {
         if self.state.done.as_ref() == Some(&self.position) { Ok(()) } else { self.commit().await }
     }
 
+    /// A tool may change the group right after a check, so the transaction itself looks again.
     pub(super) async fn commit_with_copy(&mut self) -> Result<()> {
         let (offsets, copied) = self.copy();
-        self.store.producer.add_offsets(&self.io.names().consumer_group(), Committer::OUTSIDE, &offsets)?;
-        self.state.copied = copied;
+        let group = self.io.names().consumer_group();
+        self.store.producer.add_offsets(&group, Committer::OUTSIDE, &offsets)?;
+        let last = std::mem::replace(&mut self.state.copied, copied);
+        let replaced = self.io.ask(|exchange| self.store.producer.poll_replaced(exchange, &group)).await?;
+        if self.differs(&replaced, &last) {
+            self.store.fence().await?;
+            return Err(Error::Outage(format!("the offsets of group {group} have changed")));
+        }
         self.commit().await
     }
 
@@ -49,14 +56,17 @@ impl Delivery<'_> {
     }
 
     async fn is_moved(&mut self, group: &str) -> Result<bool> {
-        if self.state.is_edited() || self.state.copied.is_empty() || self.topics.is_empty() {
+        if self.state.copied.is_empty() || self.topics.is_empty() {
             return Ok(false);
         }
         let partitions = all_of(self.topics).into_iter().collect();
         let found = self.io.ask(|exchange| self.store.producer.poll_committed(exchange, group, &partitions)).await?;
-        let differs =
-            |at| found.get(at).zip(self.state.copied.get(&self.key_by_id(at))).is_some_and(|(it, own)| it.offset != *own);
-        Ok(partitions.iter().any(differs))
+        Ok(self.differs(&found, &self.state.copied))
+    }
+
+    fn differs(&self, found: &Positions, copied: &BTreeMap<String, i64>) -> bool {
+        let mut known = found.iter().filter(|(at, _)| self.topics.contains_key(&at.topic));
+        known.any(|(at, it)| copied.get(&self.key_by_id(at)).is_some_and(|own| *own != it.offset))
     }
 
     /// The position as the group and as the state keep it.

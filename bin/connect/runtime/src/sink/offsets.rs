@@ -42,6 +42,7 @@ pub(crate) async fn alter(io: &Io, job: &SinkJob, stored: Option<Json>, offsets:
     let wishes = wishes.ok_or_else(|| Error::Fatal(format!("send a list of offsets, each in the form {FORM}")))?;
     let (mut state, topics) = (State::read(stored)?, find_topics(io, job, &Topics::new()).await?);
     let position = state.position();
+    state.copied.clear();
     for (at, wish) in wishes {
         let place = match topics.get(&at.topic).filter(|topic| (0..topic.partitions).contains(&at.partition)) {
             Some(topic) => Some(Place::new(topic.id, within_log(io, &at, wish).await?)),

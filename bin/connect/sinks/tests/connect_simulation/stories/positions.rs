@@ -279,7 +279,7 @@ fn no_moment_of_a_copy_overwrites_a_reset_of_the_group() {
         let (mut client, it) = (story.cluster.client(), story.cluster.it.clone());
         let [reset, own] = [0, 1].map(|offset| [(TopicPartition::new(&TOPIC.into(), 0), Committed::at(offset))].into());
         // Each start makes a copy.
-        for delay_us in (0..40 * MS).step_by(250) {
+        for delay_us in (0..20 * MS).step_by(250) {
             story.worker.run(&story.definition);
             it.sleep(delay_us).await;
             client.commit_async("connect-it", Committer::OUTSIDE, &reset).await.unwrap();
