@@ -68,6 +68,7 @@ services:
       CONNECT_SCHEMA_REGISTRY_URL: http://ottla:8081
       CONNECT_OTTLA_ALLOW_ANONYMOUS: "true"
       CONNECT_OTTLA_ALLOWED_PATHS: /var/lib/ottla
+      CONNECT_OTTLA_PASSWORD_SECRET_FILE: /var/lib/ottla/connect.secret
     ports:
       - 127.0.0.1:8087:8083
     volumes:

@@ -229,6 +229,7 @@ class Worker(HttpServer):
         super().__init__(cluster)
         self.file = self.folder / "worker.properties"
         self.settings = {"bootstrap.servers": cluster.bootstrap, "group.id": group, "listeners": self.url,
+                         "ottla.password.secret": "the-same-for-all-workers-of-the-lanes",
                          "key.converter": JSON_CONVERTER, "value.converter": JSON_CONVERTER, **(settings or {})}
         self.command = [os.environ.get("OTTLA_CONNECT") or binary(), "connect", "serve", str(self.file)]
 
@@ -283,6 +284,9 @@ def records(cluster: Cluster, topic: str, count: int | None = None, quiet_second
 
 def check_copy(run: Callable[[str], str], folder: str, connect: str = "ottla connect", consume: str = "ottla consume") -> None:
     """A packaged worker copies a line of a file to a topic. `run` runs a line of the shell where the worker has `folder`."""
-    settings = {"name": "lines", "connector.class": "FileStreamSource", "file": f"{folder}/lines.txt", "topic": "lines"}
+    settings = {"name": "lines", "connector.class": "FileStreamSource", "file": f"{folder}/lines.txt", "topic": "lines",
+                # Only a worker with a secret accepts a password. Lines have no key, so nothing uses this one.
+                "key.converter": "AvroConverter", "key.converter.schema.registry.url": "http://127.0.0.1:8081",
+                "key.converter.basic.auth.user.info": "ann:unused"}
     run(f"echo '{json.dumps(settings)}' | {connect} create -")
     wait_for(lambda: run(f"{connect} describe lines"), lambda: "first line" in run(f"{consume} lines --max-messages 1 --timeout-ms 1000 || true"))

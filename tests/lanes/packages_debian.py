@@ -48,6 +48,7 @@ def run(folder, _image):
     system("dpkg --no-triggers --install /tmp/ottla.deb")
     expect(not listening() and not system("find /etc/systemd -name 'ottla*'"), "installing starts or enables the broker")
     expect(system("stat -c '%U:%G %a' /etc/ottla /var/lib/ottla").split() == "root:ottla 750 ottla:ottla 750".split(), "others can read settings or data")
+    secret = read(f"{root}/etc/ottla/connect.secret")
     system(f"ottla config check {SETTINGS}; /usr/lib/ottla/bin/kafka-topics.sh --version; bash -n /usr/share/bash-completion/completions/ottla")
     expect("ottla cluster drain" in system("MANWIDTH=200 man -l /usr/share/man/man1/ottla.1.gz"), "the manual page lacks commands")
     warnings = system(f"systemd-analyze verify --man=no {BACKUP_UNIT.replace('.service', '.timer')} 2>&1")
@@ -68,6 +69,7 @@ def run(folder, _image):
     expect("num.partitions=2" in read(root + SETTINGS) and not os.path.exists(f"{root}/usr/bin/ottla"), "an upgrade or a removal loses settings")
     system("dpkg --no-triggers --purge ottla")
     expect(os.path.exists(f"{root}/var/lib/ottla/identity.properties") and not os.path.exists(root + SETTINGS), "a purge deletes data or keeps settings")
+    expect(read(f"{root}/etc/ottla/connect.secret") == secret, "an upgrade or a purge changes the worker's secret")
     say(f"debian: {os.path.getsize(package) / 1e6:.1f} MB; installs, runs `ottla dev`, serves records, SQL, Connect and a standby within the limits of its units (exposure {exposure}), keeps data when purged")
 
 

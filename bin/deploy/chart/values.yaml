@@ -26,7 +26,8 @@ storage:
   className: ""
 
 # An existing Secret with the key cluster-secret, and with admin-password if `users.enabled` is true. The password must have
-# no quotation mark and no backslash. By default, the chart creates a Secret with random values.
+# no quotation mark and no backslash. Its key connect-secret, with 32 or more random characters, lets connectors have passwords.
+# By default, the chart creates a Secret with random values.
 existingSecret: ""
 
 tls:

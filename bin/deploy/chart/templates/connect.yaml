@@ -56,6 +56,8 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             {{- include "ottla.client" . | nindent 12 }}
             - {name: OTTLA_CONNECT_SERVER, value: {{ include "ottla.connect.url" . | quote }}}
+            - name: CONNECT_OTTLA_PASSWORD_SECRET
+              valueFrom: {secretKeyRef: {name: {{ include "ottla.secret" . }}, key: connect-secret, optional: true}}
             {{- include "ottla.connect.settings" . | trim | nindent 12 }}
           ports:
             - {name: connect, containerPort: 8083}

@@ -7,7 +7,7 @@ metadata:
   name: {{ include "ottla.name" . }}
   labels: {{- include "ottla.labels" . | nindent 4 }}
 data:
-  {{- range list "cluster-secret" "admin-password" }}
+  {{- range list "cluster-secret" "admin-password" "connect-secret" }}
   {{ . }}: {{ dig "data" . (randAlphaNum 40 | b64enc) $before | quote }}
   {{- end }}
 {{- end }}
