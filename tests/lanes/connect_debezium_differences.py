@@ -17,6 +17,7 @@ def without_default(schema):
 # The reason, a pattern for the place (mode, table, operation with id, fact), and what must hold for our and their fact.
 DIFFERENCES = [
     ("no headers about the Java task", r" header\.__debezium\.context\.", lambda ours, theirs: ours == MISSING),
+    ("a header marks the records with a placeholder", r" u200 header\.__ottla\.placeholder", lambda ours, theirs: theirs == MISSING),
     ("snapshot is false, which Debezium leaves to the default", r" source\.snapshot$", lambda ours, theirs: (ours, theirs) == ("false", None)),
     ("an unchanged large value is the placeholder, not null", r" u200 after\.", lambda ours, theirs: theirs is None and is_placeholder(ours)),
     ("an unchanged large value is the placeholder, not null", r" t_numbers u200$", lambda ours, theirs: theirs == MISSING),

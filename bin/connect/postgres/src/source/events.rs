@@ -141,6 +141,7 @@ impl Events {
             let (id, statement) = (&layout.id, layout.full_identity_statement());
             self.io.warn(&format!("Updates of {id} have a placeholder for large values that did not change. Run {statement}"));
         }
+        self.records.iter_mut().for_each(|record| self.options.modes.placeholder.label(record, placeholders > 0));
         self.records.drain(..).try_for_each(|record| batch.push(record))
     }
 
