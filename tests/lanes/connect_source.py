@@ -1,6 +1,7 @@
 """Runs the PostgreSQL source against real servers: each known way to lose or repeat a change, and each error of a set-up."""
 import argparse
 
+import connect_source_arrivals
 import connect_source_rows
 import connect_source_setup
 import connect_source_slot
@@ -9,7 +10,8 @@ from connect_servers import Postgres, Worker
 from connect_source_case import Case
 from containers import expect
 
-CHECKS = {check.__name__: check for part in (connect_source_setup, connect_source_rows, connect_source_slot) for check in part.CHECKS}
+PARTS = (connect_source_setup, connect_source_rows, connect_source_arrivals, connect_source_slot)
+CHECKS = {check.__name__: check for part in PARTS for check in part.CHECKS}
 
 
 def lane() -> None:
@@ -19,7 +21,7 @@ def lane() -> None:
     options, failed = parser.parse_args(), []
     with Cluster(1) as cluster, Worker(cluster, {"ottla.allowed.paths": cluster.folder}) as worker:
         for version in options.version or ["15", "18"]:
-            with Postgres(cluster, ["fsync=off"], newest=version == "18") as server:
+            with Postgres(cluster, ["fsync=off", f"max_replication_slots={2 * len(CHECKS)}"], newest=version == "18") as server:
                 for name in options.checks:
                     case = Case(f"{name}_{version}", cluster, worker, server, newest=version == "18")
                     try:

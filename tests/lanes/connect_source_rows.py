@@ -184,21 +184,6 @@ def replaced_table(case: Case) -> None:
     case.wait_status("warnings", "public.t is now public.t2")
 
 
-def arriving_tables(case: Case) -> None:
-    """Rows come and go in a new partition. Only a table with rows that the stream lacks gets a copy."""
-    settings = {"publication.autocreate.mode": "all_tables", "status.update.interval.ms": "60000"}
-    case.run("CREATE TABLE t (id int PRIMARY KEY) PARTITION BY LIST (id); CREATE TABLE t1 PARTITION OF t FOR VALUES IN (1)", settings)
-    case.sql("CREATE TABLE t2 PARTITION OF t FOR VALUES IN (2, 3); INSERT INTO t VALUES (2), (3); DELETE FROM t WHERE id = 2")
-    case.catch_up()
-    case.stop()
-    case.run("""CREATE TABLE t3 PARTITION OF t DEFAULT; INSERT INTO t VALUES (4), (5); DELETE FROM t WHERE id = 4;
-        CREATE TABLE away (id int PRIMARY KEY); INSERT INTO away VALUES (1); ALTER TABLE away RENAME TO t4;
-        INSERT INTO t4 VALUES (2); DELETE FROM t4 WHERE id = 2""", settings)
-    case.expect_changes("c2 c3 d2 -2", "t2")
-    case.expect_changes("c4 c5 d4 -4", "t3")
-    case.expect_changes("c2 d2 -2 r1", "t4")
-
-
 def recreated_table(case: Case) -> None:
     """The stream has nothing of a table outside its published schema. The name of a dropped table outlasts the task."""
     case.run(TABLE + f"INSERT INTO t VALUES (1); CREATE SCHEMA away; CREATE PUBLICATION {case.name} FOR TABLES IN SCHEMA public;"
@@ -252,7 +237,8 @@ def partition_gaps(case: Case) -> None:
     case.sql("VACUUM FULL p1")
     case.expect_lasting_warning("public.t has other partitions")
     for statement, cause in [("ALTER TABLE t ATTACH PARTITION p4 FOR VALUES IN (4)", "p4 was attached"),
-                             ("ALTER TABLE t DETACH PARTITION p2", "p2 was detached"), ("TRUNCATE p1", "p1 was truncated")]:
+                             ("ALTER TABLE t DETACH PARTITION p2", "p2 was detached"), ("TRUNCATE p1", "p1 was truncated"),
+                             ("DROP TABLE p4", "with rows was dropped")]:
         case.sql(statement)
         case.expect_gap(cause)
         case.accept_gap()
@@ -317,5 +303,4 @@ def filters(case: Case) -> None:
 
 CHECKS = [large_values, newer_catalog, changed_key, partitioner, odd_values, bad_value, copy_resumes, copy_without_key, odd_keys,
           open_writer, rewritten_table, added_tables, silent_alter, renamed_table, replaced_table, partitions, partition_identity,
-          partition_gaps, unlogged_spell, stale_targets,
-          arriving_tables, recreated_table, false_placeholder, filters]
+          partition_gaps, unlogged_spell, stale_targets, recreated_table, false_placeholder, filters]

@@ -20,5 +20,7 @@ pub const ANSWER_PATIENCE: Duration = Duration::from_secs(60);
 pub const STREAM_PATIENCE: Duration = Duration::from_secs(120);
 /// The same in a copy, where a row filter may pass over many rows.
 pub const COPY_PATIENCE: Duration = Duration::from_secs(600);
+/// The time for counting the rows of a new table. The stream waits meanwhile.
+pub const COUNT_PATIENCE: Duration = Duration::from_secs(30);
 /// Tables that one stream remembers, also those that are not chosen. Beyond that, the stream begins anew after its transaction.
 pub const RELATIONS_MAX: usize = 100_000;

@@ -1,56 +1,204 @@
-//! Tables that are already published when they appear. A copy would lack the rows that came and went, as those of an outbox do.
+//! Tables that are already published when they appear. Their topics get each change, because a copy would lack the rows that came
+//! and went, as those of an outbox do. A copy besides would repeat rows.
+//!
+//! The catalog can't tell whether such a table has brought rows along. So its rows are counted, and the stream must explain them.
 
-use super::catalog::{self, TableId};
-use super::position::{Arrival, Bookmark, Position, Progress};
-use super::tables::Survey;
-use super::{Database, check};
+use super::catalog::{self, Table, TableId};
+use super::lsn::Lsn;
+use super::pgoutput::Change;
+use super::position::{Bookmark, Doubt, Position, Progress};
+use super::tables::{Survey, VANISHED};
+use super::{ACCEPT, Database, check, partitions};
+use crate::limits::COUNT_PATIENCE;
 use crate::quote_literal;
+use crate::session::malformed;
 use ottla_connect_runtime::{Error, Findings, Result};
+use serde::{Deserialize, Serialize};
+
+const TIMED_OUT: &str = "57014";
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Arrival {
+    /// The commit of the first change in its topic.
+    pub first: Option<Lsn>,
+    pub proof: Proof,
+}
+
+/// That the stream has all rows of a table.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Proof {
+    #[default]
+    Missing,
+    Pending(Count),
+    Given,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Count {
+    /// The rows that no change has explained yet.
+    rows: i64,
+    /// It has seen the transactions before this one, except for `open`.
+    next: u32,
+    open: Vec<u32>,
+    /// See [`Birth::moved`].
+    moved: Option<u32>,
+}
+
+/// Ids of transactions wrap around.
+fn precedes(xid: u32, other: u32) -> bool {
+    xid.wrapping_sub(other).cast_signed() < 0
+}
+
+impl Arrival {
+    pub fn note(&mut self, change: &Change<'_>, xid: u32, commit: Lsn) {
+        self.first.get_or_insert(commit);
+        let Proof::Pending(count) = &mut self.proof else { return };
+        let is_counted = precedes(xid, count.next) && !count.open.contains(&xid);
+        match change {
+            // It was published before, and may have changed while it was away.
+            _ if count.moved.is_some_and(|moved| precedes(xid, moved)) => self.proof = Proof::Missing,
+            Change::Insert(_) => count.rows = count.rows.saturating_sub(is_counted.into()),
+            Change::Delete(_) => count.rows = count.rows.saturating_add(is_counted.into()),
+            Change::Truncate => self.proof = Proof::Given,
+            Change::Update(..) => {}
+        }
+    }
+}
+
+/// How a table has come into the publication.
+struct Birth {
+    /// Whether it can't have been outside. One that was ever unlogged has another file.
+    is_always_published: bool,
+    /// Whether it is younger than what publishes it.
+    is_younger: bool,
+    /// The last transaction that has attached, moved or published it, unless that has also created it.
+    moved: Option<u32>,
+}
+
+async fn birth(database: &mut Database, table: &TableId) -> Result<Birth> {
+    let sql = format!(
+        "/* birth */ SELECT puballtables AND NOT pubviaroot AND relfilenode = c.oid, puballtables OR EXISTS (
+                SELECT FROM pg_class a LEFT JOIN pg_publication_rel r ON prpubid = p.oid AND prrelid = a.oid
+                LEFT JOIN pg_publication_namespace s ON pnpubid = p.oid AND pnnspid = a.relnamespace
+                WHERE a.oid = ANY (c.oid || ARRAY(SELECT pg_partition_ancestors(c.oid)::oid)) AND least(r.oid, s.oid) < c.oid),
+            (SELECT id FROM (
+                SELECT xmin FROM pg_inherits WHERE inhrelid = c.oid UNION ALL
+                SELECT xmin FROM pg_publication_rel WHERE prpubid = p.oid AND prrelid = c.oid UNION ALL
+                SELECT xmin FROM pg_depend WHERE classid = c.tableoid AND objid = c.oid AND refclassid = 'pg_namespace'::regclass
+            ) moves (id) WHERE id <> d.xmin AND age(id) >= 0 ORDER BY age(id) LIMIT 1)
+        FROM pg_publication p, pg_class c JOIN pg_depend d ON classid = 'pg_type'::regclass AND objid = reltype AND deptype = 'i'
+        WHERE c.oid = {} AND pubname = {}",
+        table.oid,
+        quote_literal(&database.options.publication)
+    );
+    let row = database.session.query(&sql).await?.pop();
+    let row = row.ok_or_else(|| Error::Outage(format!("the table {table} or its publication has just been dropped")))?;
+    Ok(Birth { is_always_published: row.flag(0), is_younger: row.flag(1), moved: row.parse(2).ok() })
+}
+
+async fn count(database: &mut Database, survey: &Survey, table: &Table, moved: Option<u32>) -> Result<Proof> {
+    let mut findings = Findings::default();
+    check::readable(&database.options, table, &mut findings);
+    check::conclude(&database.io, &findings).map_err(Error::Outage)?;
+    let filter = catalog::published(database, &table.id).await?.and_then(|published| published.row_filter);
+    let sql = format!(
+        "/* count */ SET LOCAL statement_timeout = {}; SELECT count(*), pg_snapshot_xmax(pg_current_snapshot())::xid,
+            to_json(ARRAY(SELECT pg_snapshot_xip(pg_current_snapshot())::xid::text::int8)) FROM {} WHERE ({})",
+        COUNT_PATIENCE.as_millis(),
+        table.own_rows(),
+        filter.as_deref().unwrap_or("true")
+    );
+    let answers = match database.session.try_query(&sql).await? {
+        Err(error) if error.code == TIMED_OUT => return Ok(Proof::Missing),
+        Err(error) if VANISHED.contains(&error.code.as_str()) => return Err(Error::Outage(error.to_string())),
+        answers => answers?,
+    };
+    let row = answers.last().and_then(|answer| answer.rows.first()).ok_or_else(|| malformed("no count"))?;
+    let omits = |operation| survey.publication.as_ref().is_some_and(|publication| publication.omitted.contains(&operation));
+    Ok(match row.parse(0)? {
+        0 if omits("d") || omits("t") => Proof::Given,
+        _ if omits("d") => Proof::Missing,
+        rows => Proof::Pending(Count {
+            rows,
+            next: row.parse(1)?,
+            open: serde_json::from_str(row.text(2)).map_err(malformed)?,
+            moved,
+        }),
+    })
+}
+
+/// Makes an arrival of a published table that the position has just got, unless a user has added it with its past.
+pub(super) async fn examine(database: &mut Database, survey: &Survey, position: &mut Position, table: &Table) -> Result<()> {
+    let oid = table.id.oid;
+    let is_missed = position.missed.as_ref().is_none_or(|missed| missed.contains(oid));
+    let has_new_settings = position.selection != Some(database.options.selection());
+    if position.unpublished.contains(&oid) || has_new_settings && is_missed {
+        return Ok(());
+    }
+    let birth = birth(database, &table.id).await?;
+    if has_new_settings && !birth.is_younger {
+        return Ok(());
+    }
+    if table.is_partitioned {
+        partitions::verify(database, &[oid], position).await?;
+    }
+    let proof = if birth.is_always_published && !is_missed && !has_new_settings {
+        Proof::Given
+    } else {
+        count(database, survey, table, birth.moved).await?
+    };
+    let due = catalog::log_end(&mut database.session).await?;
+    position.tables.entry(oid).and_modify(|known| {
+        known.copy = Some(Bookmark { due, ..Bookmark::default() });
+        known.arrival = Some(Arrival { first: None, proof });
+    });
+    Ok(())
+}
 
 /// Takes up a table that the stream has found first. If it is not fit, the stream waits, and its changes stay in the slot.
 pub(super) async fn admit(database: &mut Database, position: &mut Position, id: &TableId) -> Result<()> {
     let survey = Survey::take(database).await?;
     let due = catalog::log_end(&mut database.session).await?;
-    let table = survey.table(id.oid);
-    if let Some(table) = table {
-        let known = survey.tables.iter().filter(|table| position.tables.contains_key(&table.id.oid));
-        let topics = known.map(|table| database.options.topic(&table.id.schema, &table.id.name)).collect();
-        let mut findings = Findings { topics, ..Findings::default() };
-        check::table(database, &survey, table, false, &mut findings).await?;
-        check::conclude(&database.io, &findings).map_err(Error::Outage)?;
-    }
-    let progress = Progress {
-        schema: id.schema.clone(),
-        name: id.name.clone(),
-        file: table.map_or(0, |table| table.file),
-        copy: Some(Bookmark { due, ..Bookmark::default() }),
-        until: table.is_none().then_some(due),
-        arrival: Some(Arrival::Seen),
-        ..Progress::default()
+    let copy = Some(Bookmark { due, ..Bookmark::default() });
+    let progress = Progress { schema: id.schema.clone(), name: id.name.clone(), copy, ..Progress::default() };
+    let Some(table) = survey.table(id.oid) else {
+        if position.tables.values().all(|known| known.full_name() != id.full_name()) {
+            position.vacate(id.full_name());
+        }
+        position.tables.insert(id.oid, Progress { until: Some(due), arrival: Some(Arrival::default()), ..progress });
+        return Ok(());
     };
-    if table.is_none() && position.tables.values().all(|known| known.full_name() != id.full_name()) {
-        position.vacate(id.full_name());
-    }
-    position.tables.insert(id.oid, progress);
-    Ok(())
+    let known = survey.tables.iter().filter(|table| position.tables.contains_key(&table.id.oid));
+    let topics = known.map(|table| database.options.topic(&table.id.schema, &table.id.name)).collect();
+    let mut findings = Findings { topics, ..Findings::default() };
+    check::table(database, &survey, table, false, &mut findings).await?;
+    check::conclude(&database.io, &findings).map_err(Error::Outage)?;
+    position.tables.insert(id.oid, Progress { file: table.file, membership: table.membership, ..progress });
+    examine(database, &survey, position, table).await
 }
 
-/// A table needs no copy if the stream has had all its changes. One that was ever unlogged has another file.
-pub(super) async fn spare_copies(database: &mut Database, position: &mut Position) -> Result<()> {
-    let Some(missed) = &mut position.missed else { return Ok(()) };
-    for (oid, table) in &mut position.tables {
-        if table.arrival.is_none() || !table.is_due(position.lsn) || missed.contains(*oid) {
-            continue;
-        }
-        let sql = format!(
-            "/* streamed */ SELECT 1 FROM pg_class c, pg_publication
-            WHERE c.oid = {oid} AND relfilenode = c.oid AND pubname = {} AND puballtables AND NOT pubviaroot",
-            quote_literal(&database.options.publication)
-        );
-        if database.session.query(&sql).await?.is_empty() {
-            missed.insert(*oid);
-        } else {
-            table.copy = None;
+/// Once the stream has passed the count, a table keeps either its changes or its copy. Only a user can allow both.
+pub(super) fn settle(position: &mut Position) -> Result<()> {
+    for (oid, table) in position.tables.iter_mut().filter(|(_, table)| table.awaits_copy() && table.is_due(position.lsn)) {
+        let Some(arrival) = &mut table.arrival else { continue };
+        match (std::mem::take(&mut arrival.proof), arrival.first) {
+            (Proof::Given, _) => table.copy = None,
+            (Proof::Pending(Count { rows: 0, .. }), _) => {
+                table.copy = None;
+                if ![0, *oid].contains(&table.file) {
+                    table.doubts.insert(Doubt::Rewritten);
+                }
+            }
+            (Proof::Pending(_) | Proof::Missing, None) => table.arrival = None,
+            (Proof::Pending(_) | Proof::Missing, first) if first < position.accepted => {}
+            (Proof::Pending(_) | Proof::Missing, Some(_)) => {
+                return Err(Error::Fatal(format!(
+                    "the new table {}.{} may have other rows than its changes show, and a copy would repeat changed rows. \
+                     To copy it all the same, {ACCEPT}. Or take it out of table.include.list",
+                    table.schema, table.name
+                )));
+            }
         }
     }
     Ok(())

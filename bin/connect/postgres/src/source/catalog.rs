@@ -131,20 +131,41 @@ pub(super) struct Table {
     pub unlogged: Option<String>,
     /// The same if it has no replica identity.
     pub unidentified: Option<String>,
-    /// The oid of what publishes it. For a schema, it is mixed with the transaction that has put the table there.
+    /// The oid of what publishes it. For a schema or a parent, it is mixed with the transactions that have put the table there.
     pub membership: Option<u32>,
     /// Its file node, which each rewrite changes.
     pub file: u32,
+}
+
+impl Table {
+    /// For `FROM`: the table with its partitions, but without tables that inherit from it.
+    pub fn own_rows(&self) -> String {
+        format!("{}{}", if self.is_partitioned { "" } else { "ONLY " }, self.id.quoted())
+    }
+}
+
+/// Whether a table has no page at all. Deleted rows still take some.
+pub(super) async fn is_blank(session: &mut Session, oid: u32) -> Result<bool> {
+    let sql = format!(
+        "/* blank */ SELECT sum(pg_relation_size(oid)) = 0
+        FROM (SELECT {oid}::oid UNION SELECT relid::oid FROM pg_partition_tree({oid}::oid)) tree (oid)"
+    );
+    Ok(session.row(&sql).await?.flag(0))
 }
 
 pub(super) async fn tables(database: &mut Database, oids: &[u32]) -> Result<Vec<Table>> {
     let sql = format!(
         "/* tables */ SELECT c.oid, nspname, relname, relkind = 'p', has_schema_privilege(n.oid, 'USAGE'),
             has_table_privilege(c.oid, 'SELECT'), row_security_active(c.oid), pg_has_role(relowner, 'USAGE'), unlogged, unidentified,
-            (SELECT coalesce(min(CASE WHEN puballtables THEN p.oid ELSE r.oid END)::int8, min(s.oid::int8 # (
+            (SELECT coalesce(min(p.oid::int8) FILTER (WHERE puballtables), (array_agg(r.oid::int8 # link ORDER BY r.oid))[1],
+                (array_agg(s.oid::int8 # link # (
                     SELECT min(d.xmin::text::int8) FROM pg_depend d
-                    WHERE classid = 'pg_class'::regclass AND objid = a.oid AND refclassid = 'pg_namespace'::regclass)))
+                    WHERE classid = 'pg_class'::regclass AND objid = a.oid AND refclassid = 'pg_namespace'::regclass
+                ) ORDER BY s.oid, a.oid <> c.oid, a.oid))[1])
                 FROM pg_publication p JOIN pg_class a ON a.oid = ANY (c.oid || ARRAY(SELECT pg_partition_ancestors(c.oid)::oid))
+                CROSS JOIN LATERAL (SELECT coalesce(sum(i.xmin::text::int8), 0)::int8 % 4294967296 FROM pg_inherits i
+                    WHERE inhrelid = ANY (ARRAY(
+                        SELECT pg_partition_ancestors(c.oid)::oid EXCEPT SELECT pg_partition_ancestors(a.oid)::oid))) links (link)
                 LEFT JOIN pg_publication_rel r ON prpubid = p.oid AND prrelid = a.oid
                 LEFT JOIN pg_publication_namespace s ON pnpubid = p.oid AND pnnspid = a.relnamespace WHERE pubname = {}),
             c.relfilenode
@@ -289,10 +310,16 @@ pub(super) async fn definition_after(database: &mut Database, oid: u32, columns:
     if columns.iter().all(|column| found.attributes.iter().any(|attribute| attribute.column == *column)) {
         return Ok(found);
     }
+    wait_for_commit(database, xid).await?;
+    definition(&mut database.session, oid).await
+}
+
+/// Waits until other sessions see a transaction that the stream has.
+pub(super) async fn wait_for_commit(database: &mut Database, xid: u32) -> Result<()> {
     let sql = format!("/* committing */ SELECT pid FROM pg_locks WHERE transactionid = '{xid}' AND mode = 'ExclusiveLock'");
     for _ in 0..100 {
         if database.session.query(&sql).await?.is_empty() {
-            return definition(&mut database.session, oid).await;
+            return Ok(());
         }
         database.io.sleep(Duration::from_millis(20)).await?;
     }

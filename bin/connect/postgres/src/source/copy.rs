@@ -136,7 +136,7 @@ impl Snapshot {
         let mut findings = Findings::default();
         check::readable(&database.options, table, &mut findings);
         check::conclude(&database.io, &findings).map_err(Error::Outage)?;
-        self.session.send(&format!("LOCK TABLE {} IN ACCESS SHARE MODE", own_rows(table))).await?;
+        self.session.send(&format!("LOCK TABLE {} IN ACCESS SHARE MODE", table.own_rows())).await?;
         slot::wait_for_blockers(database, &mut self.session, &format!("the copy of {}", table.id)).await?;
         match self.session.answers().await? {
             Err(error) if VANISHED.contains(&error.code.as_str()) => return Ok(false),
@@ -153,11 +153,6 @@ impl Snapshot {
     }
 }
 
-/// The table with its partitions, but without tables that inherit from it.
-fn own_rows(table: &Table) -> String {
-    format!("{}{}", if table.is_partitioned { "" } else { "ONLY " }, table.id.quoted())
-}
-
 impl Scan {
     /// Also gives the oid of the index that orders the rows.
     async fn plan(database: &mut Database, table: &Table) -> Result<(Scan, u32)> {
@@ -171,7 +166,7 @@ impl Scan {
             "/* copy */ SET LOCAL search_path = pg_catalog{}; SELECT {} FROM {} WHERE ({})",
             String::from_iter(schemas),
             Vec::from_iter(names.map(quote_identifier)).join(", "),
-            own_rows(table),
+            table.own_rows(),
             published.and_then(|published| published.row_filter).as_deref().unwrap_or("true"),
         );
         Ok((Scan { layout, key: definition.key, select, rows: 0, page_rows: 0, held: None, written: None }, definition.index))

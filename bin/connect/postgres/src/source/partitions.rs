@@ -1,7 +1,7 @@
 //! Finds rows that came or went with a partition. The stream of a partitioned table has no changes for them.
 
 use super::Database;
-use super::catalog::{Table, oid_array};
+use super::catalog::{self, TableId, oid_array};
 use super::position::{Doubt, Partition, Position};
 use crate::limits::TABLE_PARTITIONS_MAX;
 use crate::{Row, quote_literal};
@@ -29,18 +29,17 @@ enum Verdict {
 }
 
 /// Fails if rows are missing or left over, and notes a doubt if they may be.
-pub(super) async fn verify(database: &mut Database, tables: &[Table], position: &mut Position) -> Result<()> {
-    let roots = Vec::from_iter(tables.iter().filter(|table| table.is_partitioned).map(|table| table.id.oid));
+pub(super) async fn verify(database: &mut Database, roots: &[u32], position: &mut Position) -> Result<()> {
     if roots.is_empty() {
         return Ok(());
     }
-    let mut trees = leaves(database, &roots).await?;
+    let mut trees = leaves(database, roots).await?;
     for root in roots {
-        let Some(known) = position.tables.get_mut(&root) else { continue };
-        let new = trees.remove(&root).unwrap_or_default();
+        let Some(known) = position.tables.get_mut(root) else { continue };
+        let new = trees.remove(root).unwrap_or_default();
         let old = known.partitions.replace(new.iter().map(|(oid, leaf)| (*oid, leaf.state)).collect());
-        let Some(old) = old.filter(|_| !known.awaits_copy()) else { continue };
-        for verdict in compare(database, &old, &new).await? {
+        let Some(old) = old.filter(|_| !known.starts_afresh()) else { continue };
+        for verdict in compare(database, &format!("{}.{}", known.schema, known.name), &old, &new).await? {
             match verdict {
                 Verdict::Harmless => {}
                 Verdict::Unsure => _ = known.doubts.insert(Doubt::Partitions),
@@ -51,15 +50,41 @@ pub(super) async fn verify(database: &mut Database, tables: &[Table], position: 
     Ok(())
 }
 
+/// The stream has a change of `root` in this partition. That shows one that came and went between two looks.
+pub(super) async fn in_stream(
+    database: &mut Database,
+    position: &mut Position,
+    root: u32,
+    leaf: &TableId,
+    xid: u32,
+) -> Result<()> {
+    let is_unknown = |position: &Position| {
+        let known = position.tables.get(&root).filter(|known| known.until.is_none());
+        known.and_then(|known| known.partitions.as_ref()).is_some_and(|partitions| !partitions.contains_key(&leaf.oid))
+    };
+    if !is_unknown(position) {
+        return Ok(());
+    }
+    // A look may have seen it go before the stream got here, and has then left a doubt.
+    let is_doubted = position.tables.get(&root).is_some_and(|known| known.doubts.contains(&Doubt::Partitions));
+    catalog::wait_for_commit(database, xid).await?;
+    verify(database, &[root], position).await?;
+    if is_unknown(position) && (!is_doubted || matches!(left(database, leaf.oid).await?, Verdict::Gap(_))) {
+        return Err(database.table_gap(&format!("the partition {leaf} came, had changes, and went again")));
+    }
+    Ok(())
+}
+
 /// The partitions of each root. It locks none, so it does not wait for a `VACUUM FULL`.
 async fn leaves(database: &mut Database, roots: &[u32]) -> Result<BTreeMap<u32, BTreeMap<u32, Leaf>>> {
     let sql = format!(
-        "/* partitions */ WITH RECURSIVE tree (root, oid, joined) AS (
-            SELECT inhparent, inhrelid, xmin FROM pg_inherits WHERE inhparent = ANY ({}) UNION ALL
-            SELECT root, inhrelid, CASE WHEN age(i.xmin) BETWEEN 0 AND age(joined) OR age(joined) < 0 THEN i.xmin ELSE joined END
+        "/* partitions */ WITH RECURSIVE tree (root, oid, link, joined) AS (
+            SELECT inhparent, inhrelid, xmin::text::int8, xmin FROM pg_inherits WHERE inhparent = ANY ({}) UNION ALL
+            SELECT root, inhrelid, link + i.xmin::text::int8,
+                CASE WHEN age(i.xmin) BETWEEN 0 AND age(joined) OR age(joined) < 0 THEN i.xmin ELSE joined END
             FROM pg_inherits i JOIN tree ON inhparent = tree.oid)
         SELECT root, c.oid, c.oid::regclass, relfilenode, pg_stat_get_live_tuples(c.oid) > 0, reltuples < 0, joined, EXISTS (
-            SELECT FROM pg_depend d WHERE classid = 'pg_type'::regclass AND objid = reltype AND deptype = 'i' AND d.xmin = joined)
+            SELECT FROM pg_depend d WHERE classid = 'pg_type'::regclass AND objid = reltype AND deptype = 'i' AND d.xmin = joined), link
         FROM tree JOIN pg_class c USING (oid) WHERE relkind = 'r' LIMIT {TABLE_PARTITIONS_MAX} + 1",
         oid_array(roots)
     );
@@ -70,20 +95,32 @@ async fn leaves(database: &mut Database, roots: &[u32]) -> Result<BTreeMap<u32, 
     }
     let mut trees = BTreeMap::<u32, BTreeMap<u32, Leaf>>::new();
     for row in rows {
-        let state = Partition { file: row.parse(3)?, has_rows: row.flag(4) };
+        let state = Partition { file: row.parse(3)?, link: row.parse(8)?, has_rows: row.flag(4) };
         let leaf = Leaf { name: row.parse(2)?, state, is_uncounted: row.flag(5), joined: row.parse(6)?, is_native: row.flag(7) };
         trees.entry(row.parse(0)?).or_default().insert(row.parse(1)?, leaf);
     }
     Ok(trees)
 }
 
-async fn compare(database: &mut Database, old: &BTreeMap<u32, Partition>, new: &BTreeMap<u32, Leaf>) -> Result<Vec<Verdict>> {
+async fn compare(
+    database: &mut Database,
+    root: &str,
+    old: &BTreeMap<u32, Partition>,
+    new: &BTreeMap<u32, Leaf>,
+) -> Result<Vec<Verdict>> {
     // The stream does have a `TRUNCATE` of the whole table.
     let is_partial = old.iter().any(|(oid, before)| new.get(oid).is_some_and(|leaf| leaf.state.file == before.file));
     let mut verdicts = Vec::new();
     for (oid, leaf) in new {
         verdicts.push(match old.get(oid) {
             None => joined(database, *oid, leaf).await?,
+            Some(before) if before.link != leaf.state.link => {
+                if before.has_rows || !catalog::is_blank(&mut database.session, *oid).await? {
+                    Verdict::Gap(format!("the partition {} was detached for a time", leaf.name))
+                } else {
+                    Verdict::Unsure
+                }
+            }
             Some(before) if before.file == leaf.state.file => Verdict::Harmless,
             Some(before) if before.has_rows && leaf.is_uncounted && is_partial => {
                 Verdict::Gap(format!("the partition {} was truncated", leaf.name))
@@ -91,15 +128,19 @@ async fn compare(database: &mut Database, old: &BTreeMap<u32, Partition>, new: &
             Some(_) => Verdict::Unsure,
         });
     }
-    for oid in old.keys().filter(|oid| !new.contains_key(oid)) {
-        verdicts.push(left(database, *oid).await?);
+    for (oid, before) in old.iter().filter(|(oid, _)| !new.contains_key(oid)) {
+        verdicts.push(match left(database, *oid).await? {
+            Verdict::Unsure if before.has_rows => {
+                Verdict::Gap(format!("a partition of {root} with rows was dropped or detached"))
+            }
+            verdict @ (Verdict::Harmless | Verdict::Unsure | Verdict::Gap(_)) => verdict,
+        });
     }
     Ok(verdicts)
 }
 
 async fn joined(database: &mut Database, oid: u32, leaf: &Leaf) -> Result<Verdict> {
-    let size = format!("/* empty */ SELECT pg_relation_size({oid}::oid) = 0");
-    if database.session.row(&size).await?.flag(0) {
+    if catalog::is_blank(&mut database.session, oid).await? {
         return Ok(Verdict::Harmless);
     }
     let questions = format!("bool_and(age(xmin) > age({0}::xid)), bool_or(xmin = {0}::xid)", quote_literal(&leaf.joined));

@@ -1,5 +1,6 @@
 //! [`Position`]: what the source commits with its records.
 
+use super::arrivals::{Arrival, Proof};
 use super::lsn::Lsn;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
@@ -38,9 +39,18 @@ pub(super) struct Position {
     /// The chosen names that tables have left, oldest first. Their topics still have the rows.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub vacated: Vec<(String, String)>,
+    /// The chosen tables that wait to be published, and have had rows meanwhile. Their topics will begin with a copy.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub unpublished: BTreeSet<u32>,
+    /// Whether the last look has found a published table that is not fit. The log has its changes.
+    #[serde(skip)]
+    pub has_unfit_table: bool,
+    /// The highest oid of any table at the last look.
+    #[serde(skip)]
+    pub newest: u32,
 }
 
-/// The oids of the tables that are older than the settings, or of which the stream has dropped a change.
+/// The oids of the tables that are older than the stream, or of which the stream has dropped a change.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Missed {
     up_to: u32,
@@ -61,15 +71,6 @@ impl Missed {
             self.up_to = self.above.pop_first().unwrap_or(oid);
         }
     }
-}
-
-/// Of a table that was already published when it appeared. No copy replaces its changes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub(super) enum Arrival {
-    Seen,
-    /// Its topic has one of its changes.
-    Streamed,
 }
 
 /// Tells an old disk from the one that was copied, while no streamed transaction does.
@@ -95,6 +96,8 @@ pub(super) enum Doubt {
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(super) struct Partition {
     pub file: u32,
+    /// Made of the transactions that have attached it and its parents.
+    pub link: u64,
     /// From the statistics, which can be late.
     pub has_rows: bool,
 }
@@ -140,6 +143,7 @@ pub(super) struct Progress {
     pub partitions: Option<BTreeMap<u32, Partition>>,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub doubts: BTreeSet<Doubt>,
+    /// Of a table that was already published when it appeared. No copy replaces its changes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub arrival: Option<Arrival>,
 }
@@ -165,6 +169,11 @@ impl Progress {
         self.copy.is_some() && self.since == Lsn(0)
     }
 
+    /// Whether a copy will replace all that has happened to it so far.
+    pub fn starts_afresh(&self) -> bool {
+        self.awaits_copy() && self.arrival.is_none()
+    }
+
     /// Whether its copy has, or will have, the changes of this commit.
     pub fn copy_covers(&self, commit: Lsn) -> bool {
         self.arrival.is_none() && (self.copy.is_some() || commit < self.since)
@@ -172,7 +181,7 @@ impl Progress {
 
     /// Whether its topic may have some of its rows.
     pub fn has_records(&self) -> bool {
-        !self.awaits_copy() || self.arrival == Some(Arrival::Streamed)
+        !self.awaits_copy() || self.arrival.as_ref().is_some_and(|arrival| arrival.first.is_some())
     }
 
     /// Whether its copy can run when the stream is at `lsn`.
@@ -207,6 +216,10 @@ impl Position {
             (table.since, table.membership) = (table.since.min(lsn), None);
             (table.partitions, table.doubts) = (None, BTreeSet::new());
             table.copy.iter_mut().for_each(|copy| copy.due = copy.due.min(lsn));
+        }
+        if lsn != position.lsn {
+            position.missed = None;
+            position.tables.values_mut().flat_map(|table| &mut table.arrival).for_each(|arrival| arrival.proof = Proof::Missing);
         }
         let unfinished = position.transaction.filter(|last| lsn == position.lsn && lsn <= last.commit);
         position.begin_at(lsn);
@@ -249,12 +262,13 @@ impl Position {
 
     /// Passes the log that all copies already have. A slot that is older than its publication can't decode that log.
     pub fn pass_copied_log(&mut self) {
-        if self.tables.values().any(|table| table.arrival.is_some()) {
+        if self.has_unfit_table || self.tables.values().any(|table| table.arrival.is_some()) {
             return;
         }
         let copied = self.tables.values().filter(|table| table.copy.is_none());
         if let Some(since) = copied.map(|table| table.since).min().filter(|since| *since > self.lsn) {
             self.begin_at(since);
+            self.missed = Some(Missed::up_to(self.newest));
         }
     }
 }

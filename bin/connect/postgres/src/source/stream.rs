@@ -3,12 +3,13 @@
 //! PostgreSQL can only begin at a whole transaction, and the LSNs of changes neither rise nor differ. So the stream counts the
 //! changes of a transaction, and passes over as many as are done.
 
+use super::arrivals::Proof;
 use super::events::{Events, Origin};
 use super::layout::Layout;
 use super::lsn::Lsn;
 use super::pgoutput::{self, Change, Frame, Message, Relation};
-use super::position::{Arrival, Doubt, Position, Transaction};
-use super::{Database, READ_TIME, arrivals, catalog, replacements, slot, tables};
+use super::position::{Doubt, Position, Transaction};
+use super::{Database, READ_TIME, arrivals, catalog, partitions, replacements, slot, tables};
 use crate::limits::{RELATIONS_MAX, STREAM_PATIENCE};
 use crate::session::{Part, malformed};
 use crate::{ServerError, Session, quote_identifier};
@@ -47,6 +48,8 @@ pub(super) struct Stream {
     pub session: Session,
     events: Events,
     tables: BTreeMap<u32, Described>,
+    /// The descriptions before the next change. Only that tells which of them is a mere partition.
+    announced: Vec<Relation>,
     open: Option<Open>,
     /// The transaction that must come first. Another one proves that the database has another past.
     expected: Option<Transaction>,
@@ -80,6 +83,7 @@ impl Stream {
             session,
             events: Events::new(database),
             tables: BTreeMap::new(),
+            announced: Vec::new(),
             open: None,
             expected: position.transaction.filter(|last| confirmed <= last.commit),
             last_commit: None,
@@ -104,9 +108,15 @@ impl Stream {
                             self.begin(database, Transaction { commit, time_us, changes: 0 }, xid)?;
                         }
                         Message::Origin { name, lsn } => self.open()?.origin.replicated_from(name, lsn),
-                        Message::Relation(relation) => self.describe(database, position, relation).await?,
+                        Message::Relation(_) if self.announced.len() >= RELATIONS_MAX => {
+                            return Err(malformed("too many tables for one change"));
+                        }
+                        Message::Relation(relation) => self.announced.push(relation),
                         Message::Type => {}
                         Message::Change { tables, change } => {
+                            if !self.announced.is_empty() {
+                                self.take_announced(database, position, tables).await?;
+                            }
                             if self.count(database, position, frame.lsn)? {
                                 changes += 1;
                                 tables.iter().try_for_each(|oid| self.write(database, position, *oid, &change, batch))?;
@@ -196,6 +206,22 @@ impl Stream {
         Ok(())
     }
 
+    /// Before the first change of a partition under the name of its root, the server describes the root and then the partition.
+    async fn take_announced(&mut self, database: &mut Database, position: &mut Position, changed: &[u32]) -> Result<()> {
+        let mut relations = std::mem::take(&mut self.announced);
+        let leaf = relations.pop_if(|last| !changed.contains(&last.id.oid));
+        for relation in relations {
+            self.describe(database, position, relation).await?;
+        }
+        let (Some(leaf), [root]) = (leaf, changed) else { return Ok(()) };
+        let Open { transaction, done, xid, .. } = *self.open()?;
+        let is_covered = position.tables.get(root).is_none_or(|known| known.copy_covers(transaction.commit));
+        if is_covered || transaction.changes < done || position.accepts(transaction.commit) {
+            return Ok(());
+        }
+        partitions::in_stream(database, position, *root, &leaf.id, xid).await
+    }
+
     async fn describe(&mut self, database: &mut Database, position: &mut Position, relation: Relation) -> Result<()> {
         let (id, mut layout) = (&relation.id, None);
         let (commit, done) = self.open().map(|open| (open.transaction.commit, open.done))?;
@@ -207,6 +233,7 @@ impl Stream {
         if database.options.chooses(&id.schema, &id.name)? {
             let definition = catalog::definition_after(database, id.oid, &relation.columns, self.open()?.xid).await?;
             if !is_repeated && !position.tables.contains_key(&id.oid) {
+                catalog::wait_for_commit(database, self.open()?.xid).await?;
                 arrivals::admit(database, position, id).await?;
             }
             let mut key = position.tables.get(&id.oid).map(|known| known.key.clone()).unwrap_or_default();
@@ -236,11 +263,13 @@ impl Stream {
             (_, Some(known)) if known.copy_covers(open.transaction.commit) => {}
             (Some(layout), known) => {
                 if let Some(arrival) = known.and_then(|known| known.arrival.as_mut()) {
-                    *arrival = Arrival::Streamed;
+                    arrival.note(change, open.xid, open.transaction.commit);
                 }
                 self.events.change(layout, &open.origin, change, batch)?;
             }
-            (None, Some(known)) if !known.has_records() => position.missed.iter_mut().for_each(|missed| missed.insert(oid)),
+            (None, Some(known)) if !known.has_records() => {
+                known.arrival.iter_mut().for_each(|arrival| arrival.proof = Proof::Missing);
+            }
             (None, _) => tables::forget(database, position, oid),
         }
         Ok(())

@@ -2,9 +2,9 @@
 
 use super::catalog::{self, Listed, Publication, Table, TableId};
 use super::options::{Options, Publishing};
-use super::position::{Arrival, Bookmark, Doubt, Missed, Position, Progress};
+use super::position::{Bookmark, Doubt, Missed, Position, Progress};
 use super::slot::DUPLICATE;
-use super::{ACCEPT, COPY_MISSES_DELETES, Database, check, partitions, replacements};
+use super::{ACCEPT, COPY_MISSES_DELETES, Database, arrivals, check, partitions, replacements};
 use crate::limits::TABLES_MAX;
 use crate::quote_identifier;
 use ottla_connect_runtime::{Error, Findings, Result};
@@ -91,8 +91,8 @@ pub(super) async fn publish(database: &mut Database, survey: &Survey, mut tables
 
 /// Fails if the publication may have left out changes. Then takes up new tables, and lets go of old ones.
 ///
-/// `copies` says whether a table is copied if new settings choose it. One that appears under the same settings always is, because
-/// its first rows were written before it was published.
+/// `copies` says whether a table is copied if new settings choose it. One that appears under the same settings always is, unless
+/// the stream has all its rows.
 pub(super) async fn reconcile(database: &mut Database, position: &mut Position, copies: bool) -> Result<()> {
     let survey = Survey::take(database).await?;
     // So it is at the first look, and after a user has accepted the database as it is.
@@ -102,11 +102,11 @@ pub(super) async fn reconcile(database: &mut Database, position: &mut Position, 
     release(database, &survey, position).await?;
     let selection = Some(database.options.selection());
     let has_same_settings = position.selection == selection;
-    if is_accepted || !has_same_settings {
-        position.missed = Some(Missed::up_to(survey.newest));
-    }
+    position.newest = survey.newest;
+    position.missed.get_or_insert_with(|| Missed::up_to(survey.newest));
     admit(database, &survey, position, copies || has_same_settings).await?;
-    partitions::verify(database, &survey.tables, position).await?;
+    let roots = Vec::from_iter(survey.tables.iter().filter(|table| table.is_partitioned).map(|table| table.id.oid));
+    partitions::verify(database, &roots, position).await?;
     position.tables.values().for_each(|known| show_doubts(database, known));
     position.selection = selection;
     Ok(())
@@ -135,7 +135,7 @@ fn verify(database: &Database, survey: &Survey, position: &mut Position) -> Resu
         if table.membership.is_none() || known.membership != table.membership || table.unlogged.is_some() {
             return Err(database.gap(&format!("the table {} has left the publication {name}, or was published again", table.id)));
         }
-        if std::mem::replace(&mut known.file, table.file) != table.file && !known.awaits_copy() {
+        if std::mem::replace(&mut known.file, table.file) != table.file && !known.starts_afresh() {
             known.doubts.insert(Doubt::Rewritten);
         }
         if (&known.schema, &known.name) != (&table.id.schema, &table.id.name) {
@@ -170,10 +170,21 @@ pub(super) fn forget(database: &Database, position: &mut Position, oid: u32) {
     }
 }
 
+/// It asks in this order, because the owner may have published and filled the table since the survey.
+async fn has_unpublished_rows(database: &mut Database, oid: u32) -> Result<bool> {
+    Ok(!catalog::is_blank(&mut database.session, oid).await? && membership(database, oid).await?.is_none())
+}
+
+async fn membership(database: &mut Database, oid: u32) -> Result<Option<u32>> {
+    Ok(catalog::tables(database, &[oid]).await?.pop().and_then(|table| table.membership))
+}
+
 /// A new table that is not fit waits with a warning, and the others go on until the stream has a change of it.
 async fn admit(database: &mut Database, survey: &Survey, position: &mut Position, copies: bool) -> Result<()> {
     let (known, new): (Vec<_>, Vec<_>) = survey.tables.iter().partition(|table| position.tables.contains_key(&table.id.oid));
     let mut topics = known.iter().map(|table| database.options.topic(&table.id.schema, &table.id.name)).collect();
+    position.unpublished.retain(|oid| new.iter().any(|table| table.id.oid == *oid));
+    position.has_unfit_table = false;
     for table in new {
         let mut findings = Findings { topics, ..Findings::default() };
         let key = check::table(database, survey, table, copies, &mut findings).await?;
@@ -181,6 +192,11 @@ async fn admit(database: &mut Database, survey: &Survey, position: &mut Position
         topics = findings.topics;
         if let Err(problems) = verdict {
             database.io.warn(&format!("The table {} is not read yet. {problems}", table.id));
+            position.has_unfit_table |= table.membership.is_some();
+            let is_open = table.membership.is_none() && !position.unpublished.contains(&table.id.oid);
+            if is_open && has_unpublished_rows(database, table.id.oid).await? {
+                position.unpublished.insert(table.id.oid);
+            }
             continue;
         }
         if !copies && position.selection.is_some() {
@@ -189,13 +205,12 @@ async fn admit(database: &mut Database, survey: &Survey, position: &mut Position
         let due = if position.selection.is_some() { catalog::log_end(&mut database.session).await? } else { position.lsn };
         publish(database, survey, vec![table]).await?;
         let TableId { oid, schema, name } = table.id.clone();
-        let membership = catalog::tables(database, &[oid]).await?.pop().and_then(|table| table.membership);
+        let membership = membership(database, oid).await?;
         let copy = copies.then(|| Bookmark { due, ..Bookmark::default() });
-        let has_arrived = table.membership.is_some() && position.selection == Some(database.options.selection());
-        let arrival = has_arrived.then_some(Arrival::Seen);
-        position
-            .tables
-            .insert(oid, Progress { schema, name, key, membership, file: table.file, copy, arrival, ..Progress::default() });
+        position.tables.insert(oid, Progress { schema, name, key, membership, file: table.file, copy, ..Progress::default() });
+        if copies && table.membership.is_some() {
+            arrivals::examine(database, survey, position, table).await?;
+        }
     }
     Ok(())
 }

@@ -4,7 +4,7 @@ use super::copy::Snapshot;
 use super::position::Position;
 use super::stream::Stream;
 use super::tables::{self, Survey};
-use super::{Database, arrivals, check, slot};
+use super::{Database, arrivals, check, partitions, slot};
 use ottla_connect_runtime::{Batch, Error, Findings, Result, Source, Work};
 use serde_json::{Value as Json, json};
 use std::time::Duration;
@@ -52,7 +52,7 @@ impl Task {
             }
             *checked = database.io.now();
         }
-        arrivals::spare_copies(database, position).await?;
+        arrivals::settle(position)?;
         let must_copy = position.next_copy().is_some();
         if let Phase::Between = phase {
             *phase = if must_copy {
@@ -64,7 +64,15 @@ impl Task {
         }
         let goes_on = match phase {
             Phase::New | Phase::Between => false,
-            Phase::Copying(snapshot) => snapshot.read(database, position, batch).await?,
+            Phase::Copying(snapshot) => {
+                let roots = position.tables.iter().filter(|(_, table)| table.partitions.is_some() && table.is_due(position.lsn));
+                let mut roots = Vec::from_iter(roots.map(|(oid, _)| *oid));
+                let goes_on = snapshot.read(database, position, batch).await?;
+                // While the copy has its locks, no partition that it has read can leave.
+                roots.retain(|oid| position.tables.get(oid).is_some_and(|table| !table.awaits_copy()));
+                partitions::verify(database, &roots, position).await?;
+                goes_on
+            }
             Phase::Streaming(stream) => !must_copy && stream.read(database, position, batch).await?,
         };
         if goes_on { Ok(()) } else { self.end_phase().await }

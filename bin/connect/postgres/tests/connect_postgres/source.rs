@@ -105,7 +105,7 @@ fn the_tables_of_a_source_have_a_limit() {
 #[test]
 fn the_partitions_of_a_source_have_a_limit() {
     let start = [one("7001|2|0/300|shop"), Vec::new(), one("t|f|0/100||f|0|0/300"), one("700|t|t|t|t|t|t")];
-    let partitions = answer(&row("16400|1|p|1|f|f|7|t").repeat(TABLE_PARTITIONS_MAX + 1));
+    let partitions = answer(&row("16400|1|p|1|f|f|7|t|7").repeat(TABLE_PARTITIONS_MAX + 1));
     let tables = [one("16400|public|t|t|16400"), one("16400|public|t|t|t|t|f|t|NULL|NULL|16500|0"), partitions];
     assert!(failure(&[&start[..], &tables[..]].concat()).contains("partitions. Divide them"));
 }
