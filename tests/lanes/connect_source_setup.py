@@ -1,7 +1,9 @@
 """Logins, and the errors for a database that lacks something, for `connect_source.py`."""
+import base64
 import os
 import re
 
+from connect_servers import ottla
 from connect_source_case import TABLE, Case, contains, same
 from containers import expect
 from secured import Authority
@@ -96,8 +98,11 @@ def logins(case: Case) -> None:
 
 
 def stored_password(case: Case) -> None:
-    case.sql(TABLE)
-    contains(case.worker.ask("PUT", f"{case.path}/config", case.settings())["warnings"], "database.password", "${env:NAME}")
+    case.run(TABLE)
+    commands = ottla(case.cluster, "consume", "_ottla-connect-connect-commands", "--timeout-ms", "3000")
+    contains(commands, case.name, "database.password")
+    for form in (case.server.password, base64.b64encode(case.server.password.encode()).decode()):
+        expect(form not in commands, "the command topic has the password")
 
 
 CHECKS = [stored_password, grants, unfit_tables, colliding_topics, offsets_of_sinks, unfit_server, logins]
