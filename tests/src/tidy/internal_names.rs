@@ -34,6 +34,7 @@ pub const OTHER_LITERALS: &[(&str, &str)] = &[
     ("_seq_no", "a field of a search engine"),
     ("_source", "a field of a search engine"),
     ("_ottla-connect", "keys in Redis"),
+    ("__ottla.placeholder", "a header of change events"),
 ];
 
 /// Calls that create a topic, a group or a transactional id.

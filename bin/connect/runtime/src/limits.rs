@@ -31,4 +31,4 @@ pub const CLAIMS_MAX: usize = 10_000;
 /// The list of the sinks and topics of one table, index or keyspace.
 pub const WRITERS_BYTES_MAX: usize = 1 << 20;
 /// The dead letters of the records that a target has lost. The state has a note on each.
-pub const RECALLED_LETTERS_MAX: usize = 100_000;
+pub const RECALLED_LETTERS_MAX: usize = 10_000;

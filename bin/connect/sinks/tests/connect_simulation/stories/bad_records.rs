@@ -2,6 +2,7 @@
 
 use super::probe::{TARGET, target};
 use super::{LETTERS, SINK, Story, TOPIC, tell};
+use ottla_connect_runtime::limits::RECALLED_LETTERS_MAX;
 use ottla_connect_runtime::{Access, Result};
 use serde_json::json;
 
@@ -188,4 +189,17 @@ fn a_target_that_falls_back_makes_no_second_letter() {
             assert_eq!((story.replay().await, target()), (Ok(1), "a c b!".into()));
         });
     }
+}
+
+#[test]
+fn a_target_that_falls_back_by_too_many_letters_is_an_error() {
+    tell(&[SINK, LETTERS, "value.converter=JsonConverter"], async |story| {
+        story.produce("x").await;
+        story.start().await;
+        let earlier = TARGET.with_borrow(Clone::clone);
+        story.produce(&("x ".repeat(RECALLED_LETTERS_MAX) + "x")).await;
+        TARGET.set(earlier);
+        story.wait().await;
+        story.assert_fails("has fallen back by more than");
+    });
 }

@@ -6,6 +6,7 @@ use crate::agenda::{MS, SECOND};
 use crate::cluster::OFFSETS_TOPIC;
 use ottla_client_core::TopicPartition;
 use ottla_client_core::offsets::{Committed, Committer};
+use ottla_connect_runtime::limits::{CLAIMS_MAX, WRITERS_BYTES_MAX};
 use serde_json::json;
 
 #[test]
@@ -287,5 +288,17 @@ fn no_moment_of_a_copy_overwrites_a_reset_of_the_group() {
             assert_eq!(client.committed_async("connect-it", None).await.unwrap(), reset, "after {delay_us} µs");
             client.commit_async("connect-it", Committer::OUTSIDE, &own).await.unwrap();
         }
+    });
+}
+
+#[test]
+fn a_sink_forgets_old_claims_and_writes_no_huge_list() {
+    tell(&[SINK], async |story| {
+        let others = String::from_iter((0..CLAIMS_MAX).map(|name| format!("{name}@0 ")));
+        story.produce(&format!("a@0 a@0 {others}a@0")).await;
+        story.start().await;
+        assert_eq!(TARGET.with_borrow(|target| target.lists_read), CLAIMS_MAX + 2);
+        story.produce(&format!("b@{WRITERS_BYTES_MAX}")).await;
+        story.assert_fails("is too long");
     });
 }

@@ -1,6 +1,8 @@
 //! A sink whose target is a list of words, which a story can read and change.
 
-use ottla_connect_runtime::{Build, Class, Error, Findings, Io, Keeping, Outcome, Sink, SinkConnector, SinkRecord, Swap, Work};
+use ottla_connect_runtime::{
+    Build, Class, Destination, Effect, Error, Findings, Io, Keeping, Outcome, Sink, SinkConnector, SinkRecord, Swap, Work,
+};
 use std::cell::RefCell;
 
 pub const PROBE: Class =
@@ -21,6 +23,8 @@ pub struct Words {
     pub mended: Vec<&'static str>,
     /// It accepts connections, but no records.
     pub is_full: bool,
+    /// How often a sink has read a list of writers.
+    pub lists_read: usize,
 }
 
 pub fn target() -> String {
@@ -37,8 +41,8 @@ impl SinkConnector for Probe {
         Box::pin(async { Ok(()) })
     }
 
-    fn open<'a>(&'a self, _: &'a Io) -> Work<'a, Box<dyn Sink>> {
-        Box::pin(async { Ok(Box::new(*self) as Box<dyn Sink>) })
+    fn open<'a>(&'a self, io: &'a Io) -> Work<'a, Box<dyn Sink>> {
+        Box::pin(async { Ok(if io.names().group.is_empty() { Box::new(EmptyList) as Box<dyn Sink> } else { Box::new(*self) }) })
     }
 
     fn keeping(&self) -> Keeping {
@@ -58,7 +62,26 @@ impl SinkConnector for Probe {
     }
 }
 
+struct EmptyList;
+
+impl Sink for EmptyList {
+    fn checkpoint(&mut self) -> Work<'_, Option<String>> {
+        TARGET.with_borrow_mut(|target| target.lists_read += 1);
+        Box::pin(async { Ok(None) })
+    }
+
+    fn write<'a>(&'a mut self, _: &'a [SinkRecord], _: Swap<'a>) -> Work<'a, Outcome> {
+        Box::pin(async { Ok(Outcome::Written) })
+    }
+}
+
 impl Sink for Probe {
+    /// The word `NAME@N` has a destination, whose spelling has N bytes.
+    fn destination(&self, record: &SinkRecord) -> Option<Destination> {
+        let (name, bytes) = record.record.value.value.as_str()?.split_once('@')?;
+        Some(Destination { name: name.to_owned(), spelling: "x".repeat(bytes.parse().ok()?), effect: Effect::Appends })
+    }
+
     fn checkpoint(&mut self) -> Work<'_, Option<String>> {
         Box::pin(async { Ok(TARGET.with_borrow(|target| target.checkpoint.clone())) })
     }
