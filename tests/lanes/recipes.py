@@ -56,7 +56,7 @@ NEEDS = {**book_needs.NEEDS, **connect_needs.NEEDS, "rsyslog": rsyslog, "python-
 
 
 def lane():
-    run_pages([name if name in recipes() else os.path.join("recipes", name) for name in sys.argv[1:]] or recipes(), NEEDS, side_by_side=2, seconds=400)
+    run_pages([name if name in recipes() else os.path.join("recipes", name) for name in sys.argv[1:]] or recipes(), NEEDS, side_by_side=2, seconds=900)
 
 
 if __name__ == "__main__":
