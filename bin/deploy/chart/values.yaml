@@ -26,7 +26,7 @@ storage:
   className: ""
 
 # An existing Secret with the key cluster-secret, and with admin-password if `users.enabled` is true. The password must have
-# no quotation mark and no backslash. Its key connect-secret, with 32 or more random characters, lets connectors have passwords.
+# no quotation mark and no backslash. Its key connect-secret, with 32 or more random characters, is for the Connect workers.
 # By default, the chart creates a Secret with random values.
 existingSecret: ""
 

@@ -154,7 +154,12 @@ impl<M: Metastore> Node<M> {
 
     /// Writes an entry and waits until it has taken effect. Returns its offset.
     pub fn commit(&self, writer: &CommandWriter, entry: &M::Entry) -> Result<i64, Error> {
-        let offset = writer.write(M::KEY, &serde_json::to_vec(entry).expect("all maps of an entry have text as their keys"))?;
+        if !self.wait_until(SERVER_WAIT_MAX, |view| view.metastore.can_sign()) {
+            return Err(Code::Unavailable.error("The server can't read the command topic to its end yet."));
+        }
+        let (metastore, value) =
+            (self.metastore(), serde_json::to_vec(entry).expect("all maps of an entry have text as their keys"));
+        let offset = writer.write(&|number| metastore.sign(&writer.term, number, &value), &value)?;
         if self.wait_until(SERVER_WAIT_MAX, |view| view.metastore.offset_end() > offset) {
             return Ok(offset);
         }

@@ -6,6 +6,7 @@ mod rest;
 mod rights;
 mod sealing;
 mod secrets;
+mod signing;
 mod takeover;
 
 use crate::broker::http::{Answer, Http};
@@ -20,6 +21,8 @@ use std::process::{Command, Stdio};
 
 const COMMAND_TOPIC: &str = "_ottla-connect-connect-cluster-commands";
 const WORKER_SECRET: &str = "the-secret-of-the-workers-of-all-tests";
+/// For a command topic that begins with records of the test.
+const TRUSTING: &str = "--set=ottla.password.secret=the-secret-of-the-workers-of-all-tests none";
 const READ_LINES: &str = "consume lines --isolation read_committed --timeout-ms 90000 --max-messages";
 const FEW_PARTITIONS: &str = "offsets.topic.num.partitions=1\ntransaction.state.log.num.partitions=1\n";
 

@@ -103,7 +103,7 @@ fn other_connectors_keep_their_slots_and_their_number_has_a_limit() {
     });
     broker.print(&["topic", "create", COMMAND_TOPIC, "--partitions", "1"]);
     broker.feed(&["produce", COMMAND_TOPIC, "--key-separator", "|"], &String::from_iter(entries));
-    let worker = Worker::start(&broker, &[]);
+    let worker = Worker::start(&broker, &[super::TRUSTING]);
     refused(&worker.api.put("twin", &with(shop.clone(), "slot.name=debezium")), 400, "Another connector has this slot");
     refused(&worker.api.put("0", &shop), 400, "can't be reached");
     refused(&worker.api.put("in", &source("in", "a")), 400, "another group.id");

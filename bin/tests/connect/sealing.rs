@@ -1,7 +1,7 @@
 //! The worker's secret, which encrypts the passwords in the command topic.
 
 use super::{
-    COMMAND_TOPIC, WORKER_SECRET, Worker, await_entry, broker, eventually, expect_lines, refused, source, start, with, words,
+    TRUSTING, WORKER_SECRET, Worker, await_entry, broker, eventually, expect_lines, refused, source, start, with, words,
 };
 use crate::broker::free_port;
 use base64::prelude::{BASE64_STANDARD, Engine};
@@ -29,8 +29,11 @@ fn the_command_topic_tells_no_password_and_lends_none_to_other_settings() {
     assert!(!String::from_utf8_lossy(&sealed).contains(LOGIN));
 
     definition["config"]["topic"] = json!("other");
-    broker.feed(&["produce", COMMAND_TOPIC, "--key-separator", "|"], &format!("ottla-connect/1|{entry}\n"));
-    worker.api.await_task("a", "trace", "lacks the secret");
+    let topic = "_ottla-connect-other-commands";
+    broker.print(&["topic", "create", topic, "--partitions", "1"]);
+    entry["connector"]["topic_id"].take();
+    broker.feed(&["produce", topic, "--key-separator", "|"], &format!("ottla-connect/1|{entry}\n"));
+    Worker::start(&broker, &[TRUSTING, "--group-id=other"]).api.await_task("a", "trace", "lacks the secret");
 }
 
 #[test]
@@ -70,18 +73,23 @@ fn a_worker_with_another_secret_says_so_and_loses_nothing() {
     let shown = first.api.ask("GET", "a/config").ok();
 
     let mut wrong = start_with(OTHER_SECRET);
-    wrong.await_log("this worker can't run a connector");
+    wrong.await_log("lacks the secret that has signed it");
     first.stop();
     wrong.append("in", "2\n");
-    wrong.api.await_task("a", "trace", "Start it with that secret");
-    refused(&wrong.api.put("a", &shown), 400, "Give the real value");
+    assert_eq!(wrong.api.0.get("/health").status, 500);
     wrong.stop();
 
     let mut both = start_with(&format!("{OTHER_SECRET} {WORKER_SECRET}"));
     expect_lines(&broker, "1\n2\n");
     eventually(200, || both.api.put("a", &shown).status);
     both.stop();
-    let mut last = start_with(OTHER_SECRET);
+    for secrets in [WORKER_SECRET, OTHER_SECRET, ""] {
+        let complaints = || std::fs::read_to_string(&both.log).expect("written").matches("lacks the secret").count();
+        let (before, mut lacking) = (complaints(), start_with(secrets));
+        eventually(true, || complaints() > before);
+        lacking.stop();
+    }
+    let mut last = start_with(&format!("{OTHER_SECRET} {WORKER_SECRET}"));
     last.append("in", "3\n");
     expect_lines(&broker, "1\n2\n3\n");
     let log = last.stop();

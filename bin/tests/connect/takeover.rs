@@ -1,8 +1,8 @@
 //! A standby, a restore, and the stored form of the command topic.
 
 use super::{
-    COMMAND_TOPIC, FEW_PARTITIONS, Worker, await_entry, broker, eventually, expect_lines, refused, sink, source, start, with,
-    words,
+    COMMAND_TOPIC, FEW_PARTITIONS, TRUSTING, Worker, await_entry, broker, eventually, expect_lines, refused, sink, source, start,
+    with, words,
 };
 use crate::broker::{Broker, Process};
 use ottla_connect_server::limits::WORKER_NAMES_MAX;
@@ -21,7 +21,7 @@ fn by_role(mut workers: [Worker; 2]) -> [Worker; 2] {
     workers
 }
 
-fn delete_topic(broker: &Broker, name: &str) {
+pub(super) fn delete_topic(broker: &Broker, name: &str) {
     broker.print(&["topic", "delete", name, "--force"]);
     eventually(false, || broker.print(&words("topic list")).contains(name));
 }
@@ -140,7 +140,7 @@ fn deleted_names_have_a_limit() {
     broker.print(&["topic", "create", COMMAND_TOPIC, "--partitions", "1"]);
     let lines = String::from_iter(entries.map(|entry| format!("ottla-connect/1|{entry}\n")));
     broker.feed(&["produce", COMMAND_TOPIC, "--key-separator", "|"], &lines);
-    let worker = Worker::start(&broker, &[]);
+    let worker = Worker::start(&broker, &[TRUSTING]);
     worker.append("in", "");
     eventually("active", || worker.api.role());
     refused(&worker.api.put("new", &source("in", "lines")), 400, "those of a deleted connector");
@@ -170,7 +170,7 @@ fn the_records_of_version_1_keep_their_meaning() {
     broker.print(&["topic", "create", COMMAND_TOPIC, "--partitions", "1"]);
     let produce = |text: &str| broker.feed(&["produce", COMMAND_TOPIC, "--key-separator", "|"], text);
     produce(&entries.map(|entry| format!("ottla-connect/1|{entry}\n")).concat());
-    let mut worker = Worker::start(&broker, &[]);
+    let mut worker = Worker::start(&broker, &[TRUSTING]);
     worker.append("in", "1\n");
     // The source has written before, so it must not begin again by itself.
     worker.api.await_task("a.b", "problem", "_ottla-connect-connect-cluster-connector-a-b-7cf147169b83fcdd3080, which had");
@@ -179,8 +179,23 @@ fn the_records_of_version_1_keep_their_meaning() {
     }
     eventually(json!(["lines", "second"]), || worker.api.ask("GET", "a.b/topics").ok()["a.b"]["topics"].take());
     assert_eq!(worker.api.get("/connectors").ok(), json!(["a.b"]));
+    worker.stop();
+}
 
-    produce("ottla-connect/2|{}\n");
+/// Python's `hmac` has made these signatures. The second record replaces the secret, which then signs the third in vain.
+#[test]
+fn signatures_keep_their_form_and_a_later_version_stops_the_worker() {
+    let broker = broker("connect-signed");
+    broker.print(&["topic", "create", COMMAND_TOPIC, "--partitions", "1"]);
+    let records = [
+        r#"ottla-connect/1 +mFcpG/zpZvi65tu D/yFuPnkOxn52oHXkxEFVfGB1rCNtVCk/ZZEABvN5BM=|{"takeover":{"term":"a","url":""}}"#,
+        r#"ottla-connect/1 MmU8uDbHDuIc613S 4mLhLCSPtwaWWJoNbw453NXSFHUh7QUy5hdxN7DX8dQ=|{"takeover":{"term":"b","url":""}}"#,
+        "ottla-connect/2 +mFcpG/zpZvi65tu +Tv09gLoHf3EPr5xKD7SvxqKR6xIcRz0B/an1gKOFno=|{}",
+        "ottla-connect/2 MmU8uDbHDuIc613S tsb5CmHk5YzOP0In/zZkNW35Zv/9QjG2/PuNQKhHVNE=|{}",
+    ];
+    broker.feed(&["produce", COMMAND_TOPIC, "--key-separator", "|"], &(records.join("\n") + "\n"));
+    let mut worker = Worker::start(&broker, &[&format!("--set=ottla.password.secret={} {}", "n".repeat(32), "o".repeat(32))]);
+    worker.await_log("the record at offset 3");
     eventually(500, || worker.api.0.get("/health").status);
     worker.await_log("upgrade this server");
     worker.stop();

@@ -13,6 +13,7 @@ const SINK: &str = "CREATE SINK CONNECTOR copy WITH ('connector.class' = 'FileSt
 fn start_worker(broker: &Broker, url: &str, options: &[&str]) -> Process {
     let mut command = ottla();
     command.env_clear().args(["connect", "serve", "--listen", url, "--allow-path"]).arg(&*broker.folder).args(options);
+    command.env("CONNECT_OTTLA_PASSWORD_SECRET", "the-secret-of-the-workers-of-all-tests");
     let mut worker = Process::start(command.stdout(Stdio::piped()).stderr(Stdio::null()));
     BufReader::new(worker.0.stdout.take().expect("piped")).lines().next().expect("it listens").expect("UTF-8");
     worker

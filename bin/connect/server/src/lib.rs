@@ -6,7 +6,7 @@
 //! | `rest`, `metrics` | the routes and their answers |
 //! | `validation`, `access`, `ownership` | what must hold before a user creates, changes or sees a connector |
 //! | `loaded`, `placeholders`, `sealing`, `secrets` | from a connector's stored settings to those that it runs with |
-//! | `metastore` | the entries of the command topic |
+//! | `metastore`, `signing` | the entries of the command topic |
 //! | `tasks`, `task`, `monitor` | one thread for each connector, on the active worker |
 //! | `host` | that thread's sockets, files and rights |
 //!
@@ -29,6 +29,7 @@ mod sealing;
 mod secrets;
 mod server;
 mod settings;
+mod signing;
 mod task;
 mod tasks;
 mod validation;

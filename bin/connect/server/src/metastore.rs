@@ -1,6 +1,7 @@
 //! [`Metastore`]: the connectors of a group of workers, from the entries of its command topic.
 //!
-//! The key of a record is `ottla-connect/` and the version of the form, which is 1. The value is a JSON object with one member:
+//! The key of a record is `ottla-connect/` and the version of the form, which is 1. The module `signing` adds to it.
+//! The value is a JSON object with one member:
 //!
 //! ```text
 //! {"takeover":  {"term": RANDOM, "url": URL}}
@@ -17,6 +18,7 @@
 //! `config` has `[hidden]` for each password. The module `sealing` describes the seal, which has their values.
 
 use crate::loaded::{CLASS, class_of};
+use crate::signing::Signatures;
 use ottla_connect_data::Config;
 use ottla_service::commands;
 use ottla_service::rights::Basis;
@@ -103,6 +105,7 @@ pub struct Metastore {
     cluster: Option<String>,
     /// The id of the command topic. It changes if the topic is restored alone.
     pub topic_id: String,
+    signatures: Signatures,
     offset_end: i64,
     term: String,
     active: Option<Endpoint>,
@@ -114,8 +117,8 @@ pub struct Metastore {
 }
 
 impl Metastore {
-    pub fn new(cluster: Option<String>, topic_id: &str) -> Metastore {
-        Metastore { cluster, topic_id: topic_id.to_owned(), ..Metastore::default() }
+    pub fn new(cluster: Option<String>, topic_id: &str, signatures: Signatures) -> Metastore {
+        Metastore { cluster, topic_id: topic_id.to_owned(), signatures, ..Metastore::default() }
     }
 
     /// An order to run counts only in the cluster and the topic in which it was given.
@@ -145,6 +148,21 @@ impl commands::Metastore for Metastore {
 
     fn takeover(term: String, url: String) -> Entry {
         Entry::Takeover { term, url }
+    }
+
+    fn can_sign(&self) -> bool {
+        !self.topic_id.is_empty()
+    }
+
+    fn sign(&self, term: &str, number: u64, value: &[u8]) -> String {
+        self.signatures.sign(Self::KEY, if number == 0 { &self.term } else { term }, number, value)
+    }
+
+    fn verify<'a>(&mut self, offset: i64, key: &'a [u8], value: &[u8]) -> Result<Option<&'a [u8]>, String> {
+        // A takeover that has missed the one before it is not valid. Its writer waits for this offset, and then tries again.
+        self.offset_end = offset.saturating_add(1);
+        let Some(key) = str::from_utf8(key).ok().filter(|key| key.starts_with("ottla-connect/")) else { return Ok(None) };
+        Ok(self.signatures.check(&self.term, key, value)?.map(str::as_bytes))
     }
 
     fn apply(&mut self, offset: i64, entry: Entry) -> Result<(), String> {

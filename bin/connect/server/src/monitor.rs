@@ -1,4 +1,4 @@
-//! The worker's regular chores: it checks the authors' rights and its secret, and stores the topics that connectors have used.
+//! The worker's regular chores: it checks the authors' rights, and stores the topics that connectors have used.
 
 use crate::limits::WORKER_USED_TOPICS_MAX;
 use crate::metastore::Entry;
@@ -20,9 +20,7 @@ pub fn watch_rights(worker: &Arc<Worker>) {
 }
 
 pub fn watch_tasks(worker: &Arc<Worker>) {
-    let mut locked = Vec::new();
     for look in (1..).take_while(|_| !worker.node.stopping.wait(LOOK_EVERY)) {
-        locked = warn_of_locked(worker, &locked);
         let view = worker.node.view();
         let Some(writer) = view.active_writer().filter(|_| view.problem().is_none()) else { continue };
         if look % LOOKS_PER_COMMIT == 0 && !writer.is_current() {
@@ -30,19 +28,6 @@ pub fn watch_tasks(worker: &Arc<Worker>) {
         }
         view.metastore.connectors.keys().for_each(|name| store_topics(worker, &writer, name));
     }
-}
-
-/// Returns the connectors whose passwords this worker can't read. A standby must tell of them before it takes over.
-fn warn_of_locked(worker: &Worker, known: &[String]) -> Vec<String> {
-    let mut locked = Vec::new();
-    for (name, stored) in &worker.node.metastore().connectors {
-        let Err(problem) = worker.settings.keys.open(&stored.definition) else { continue };
-        if !known.contains(name) {
-            warn!(worker.node.log, "this worker can't run a connector"; "connector" => name, "reason" => %problem);
-        }
-        locked.push(name.clone());
-    }
-    locked
 }
 
 fn store_topics(worker: &Worker, writer: &CommandWriter, name: &str) {

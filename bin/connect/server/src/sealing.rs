@@ -17,20 +17,26 @@ use serde_json::json;
 
 pub const SECRET: &str = "ottla.password.secret";
 pub const SECRET_FILE: &str = "ottla.password.secret.file";
+/// The oldest secret of a group that has begun without one.
+pub const NO_SECRET: &str = "none";
 const SECRET_CHARS_MIN: usize = 32;
-const RECIPE: &str = "`openssl rand -hex 32`";
+pub const RECIPE: &str = "`openssl rand -hex 32`";
 /// Blanks fill the passwords up to a multiple of this, to hide their length.
 const PADDING_BYTES: usize = 128;
 
 /// The worker's secrets. The first one seals, and each one opens.
 #[derive(Clone)]
-pub struct Keys(Vec<String>);
+pub struct Keys {
+    pub secrets: Vec<String>,
+    /// Whether the command topic may begin with entries that have no signature.
+    pub accepts_unsigned: bool,
+}
 
 impl Keys {
     /// The error is a sentence without a full stop.
     pub fn read(values: &Values) -> Result<Keys, String> {
         let (setting, text) = match (values.text(SECRET), values.text(SECRET_FILE)) {
-            ("", "") => return Ok(Keys(Vec::new())),
+            ("", "") => return Ok(Keys { secrets: Vec::new(), accepts_unsigned: true }),
             (text, "") => (SECRET, text.to_owned()),
             ("", path) => {
                 let unreadable = |why| format!("{SECRET_FILE}: {why}. Copy it from another worker, or make one with {RECIPE}");
@@ -38,17 +44,18 @@ impl Keys {
             }
             _ => return Err(format!("{SECRET} and {SECRET_FILE} are both set; remove one of them")),
         };
-        let secrets = Vec::from_iter(text.split_whitespace().map(str::to_owned));
+        let mut secrets = Vec::from_iter(text.split_whitespace().map(str::to_owned));
+        let accepts_unsigned = secrets.pop_if(|last| last.as_str() == NO_SECRET).is_some();
         if secrets.is_empty() || secrets.iter().any(|secret| secret.chars().count() < SECRET_CHARS_MIN) {
             return Err(format!(
                 "{setting}: a secret needs at least {SECRET_CHARS_MIN} random characters without blanks. Make one with {RECIPE}"
             ));
         }
-        Ok(Keys(secrets))
+        Ok(Keys { secrets, accepts_unsigned })
     }
 
     pub fn appear_in(&self, text: &str) -> bool {
-        self.0.iter().any(|secret| text.contains(secret))
+        self.secrets.iter().any(|secret| text.contains(secret))
     }
 
     /// Gives a definition these settings, with the passwords in its seal. Returns a problem for each that it can't seal.
@@ -67,12 +74,12 @@ impl Keys {
         const REMEDY: &str = "This worker lacks the secret that has encrypted the connector's passwords. Start it with that secret, \
             or send the passwords again with `ottla connect update`. The connector keeps its position.";
         let Some(sealed) = &definition.sealed else { return Ok(definition.config.clone()) };
-        let passwords = self.0.iter().find_map(|secret| decrypt(secret, definition, sealed));
+        let passwords = self.secrets.iter().find_map(|secret| decrypt(secret, definition, sealed));
         Ok(definition.config.clone().into_iter().chain(passwords.ok_or_else(|| Problem::new(SECRET, REMEDY))?).collect())
     }
 
     fn encrypt(&self, definition: &Definition, passwords: &Config) -> Result<String, String> {
-        let secret = self.0.first().ok_or_else(|| {
+        let secret = self.secrets.first().ok_or_else(|| {
             format!(
                 "The worker has no secret to encrypt this value. Set its {SECRET} to the output of {RECIPE}. Or set its \
                  config.providers, and make the whole value one placeholder, such as ${{file:PATH:KEY}}."

@@ -3,7 +3,7 @@
 use crate::host::Folders;
 use crate::limits::{WORKER_GROUP_CHARS_MAX, WORKER_STACK_BYTES};
 use crate::placeholders::Providers;
-use crate::sealing::{Keys, SECRET, SECRET_FILE};
+use crate::sealing::{Keys, RECIPE, SECRET, SECRET_FILE};
 use ottla_client::REGISTRY_URL;
 use ottla_connect_data::{Config, Converter, Part};
 use ottla_connect_runtime::Names;
@@ -96,6 +96,11 @@ impl Settings {
         };
         settings.check_converters()?;
         let server = &settings.server;
+        if server.needs_login() && settings.keys.secrets.is_empty() {
+            return Err(format!(
+                "a worker with logins needs a secret to sign its connectors. Set {SECRET} to the output of {RECIPE}"
+            ));
+        }
         ottla_service::registry::connect(server, &server.client, &server.client.security, REGISTRY_URL)?;
         Ok(settings)
     }

@@ -3,6 +3,7 @@
 use crate::limits::WORKER_JOB_MAX;
 use crate::metastore::{Definition, Metastore, Stored};
 use crate::settings::{CONNECT, Settings};
+use crate::signing::Signatures;
 use crate::tasks::Tasks;
 use ottla_connect_runtime::OFFSETS_CONFIGS;
 use ottla_core::security::Operation;
@@ -96,8 +97,9 @@ impl Follower for Worker {
     }
 
     fn empty_metastore(&self, topic_id: &str) -> Arc<Metastore> {
+        let signatures = Signatures::new(&self.settings.group, &self.settings.keys);
         // Without a topic, the caller holds the lock of the view.
-        Arc::new(Metastore::new((!topic_id.is_empty()).then(|| self.cluster_id()), topic_id))
+        Arc::new(Metastore::new((!topic_id.is_empty()).then(|| self.cluster_id()), topic_id, signatures))
     }
 
     fn reconcile(self: &Arc<Self>, metastore: &Metastore, writer: Option<&Arc<CommandWriter>>) {

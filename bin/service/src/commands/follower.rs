@@ -129,7 +129,13 @@ fn explain(Product { definitions, redo, .. }: &Product, failure: &Failure) -> St
 
 fn apply<M: Metastore>(node: &Node<M>, metastore: &mut M, found: &Found<'_>) -> Result<(), String> {
     let failed = |why| format!("The server can't apply the record at offset {} of topic {}: {why}", found.offset, found.at.topic);
-    match M::read(found.record.key.unwrap_or_default(), found.record.value.unwrap_or_default()).map_err(failed)? {
+    let (key, value) = (found.record.key.unwrap_or_default(), found.record.value.unwrap_or_default());
+    let Some(key) = metastore.verify(found.offset, key, value).map_err(failed)? else {
+        error!(node.log, "the server skips a record with no valid signature; check who may write the topic";
+            "topic" => &node.command_topic, "offset" => found.offset);
+        return Ok(());
+    };
+    match M::read(key, value).map_err(failed)? {
         Some(entry) => metastore.apply(found.offset, entry).map_err(failed)?,
         None => warn!(node.log, "the server skips a foreign record in the command topic"; "offset" => found.offset),
     }

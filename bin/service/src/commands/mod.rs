@@ -37,6 +37,21 @@ pub trait Metastore: Clone + Default + Send + Sync + 'static {
     /// The server of the last takeover.
     fn active(&self) -> Option<&Endpoint>;
 
+    /// Whether it knows enough of the topic to give a takeover its key.
+    fn can_sign(&self) -> bool {
+        true
+    }
+
+    /// The key of the entry with this number in a writer's term. Number 0 is the takeover.
+    fn sign(&self, _term: &str, _number: u64, _value: &[u8]) -> String {
+        Self::KEY.to_owned()
+    }
+
+    /// The key of the next record without its signature, or `None` if that is not valid.
+    fn verify<'a>(&mut self, _offset: i64, key: &'a [u8], _value: &[u8]) -> Result<Option<&'a [u8]>, String> {
+        Ok(Some(key))
+    }
+
     /// `None` for a record that no such server wrote.
     fn read(key: &[u8], value: &[u8]) -> Result<Option<Self::Entry>, String> {
         if key == Self::KEY.as_bytes() {

@@ -7,7 +7,7 @@ use ottla_client::producer::{Producer, Settings, Transactional};
 use ottla_client::{Client, Committed, Committer, Draft, Failure, TopicPartition};
 use ottla_system::entropy::random_hex;
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 const TRANSACTION_TIMEOUT_MS: i32 = 60_000;
 
@@ -17,6 +17,7 @@ pub struct CommandWriter {
     product: &'static Product,
     at: TopicPartition,
     producer: Mutex<Producer>,
+    entries: AtomicU64,
     has_failed: AtomicBool,
 }
 
@@ -30,13 +31,15 @@ impl CommandWriter {
             product,
             at: TopicPartition { topic: topic.into(), partition: 0 },
             producer: Mutex::new(Producer::start(client, settings, &[topic])?),
+            entries: AtomicU64::new(0),
             has_failed: AtomicBool::new(false),
         })
     }
 
-    /// Commits an entry, and returns its offset.
-    pub(crate) fn write(&self, key: &str, entry: &[u8]) -> Result<i64, Error> {
+    /// Commits an entry, and returns its offset. `key` gets the number of earlier entries of this term.
+    pub(crate) fn write(&self, key: &dyn Fn(u64) -> String, entry: &[u8]) -> Result<i64, Error> {
         self.transact(|producer| {
+            let key = key(self.entries.fetch_add(1, Ordering::SeqCst));
             let offset_last = |producer: &Producer| producer.written().get(&self.at).and_then(|written| written.offset_last);
             let before = offset_last(producer);
             producer.add_now(
