@@ -36,7 +36,6 @@ impl Setup {
         }
         for acl in [
             "all --prefixed --topic _ottla-connect- --group _ottla-connect- --transactional-id _ottla-connect-",
-            "write --prefixed --topic _ottla-sql-connect. --transactional-id _ottla-sql-connect.",
             "read --prefixed --group connect-",
             "read,write,create --prefixed --topic t-",
         ] {

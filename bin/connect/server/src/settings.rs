@@ -126,11 +126,6 @@ impl Settings {
         format!("_ottla-connect-{}-{end}", self.group)
     }
 
-    /// Brokers tell the rights of other users only to a client that may write a name of this form. No such topic is created.
-    pub fn rights_name(&self) -> String {
-        format!("_ottla-sql-connect.{}-commands", self.group)
-    }
-
     /// A connector's name may have any letters, so a hash keeps two of them apart. These names must never change.
     pub fn names(&self, connector: &str) -> Names {
         let plain = connector.chars().map(|letter| if letter.is_ascii_alphanumeric() { letter } else { '-' });

@@ -42,7 +42,12 @@ impl Worker {
         let (replicas, session_timeout) = (settings.command_replicas, settings.session_timeout);
         let membership = Membership { command_topic: settings.internal_name("commands"), replicas, session_timeout, advertised };
         let node = Arc::new(Node::new(settings.server.clone(), membership, Arc::default(), log.clone()));
-        let asker = Asker { own: node.own.clone(), topic: settings.rights_name(), renewal: "run `ottla connect update`", log };
+        let asker = Asker {
+            own: node.own.clone(),
+            topic: settings.internal_name("commands"),
+            renewal: "run `ottla connect update`",
+            log,
+        };
         Worker {
             node,
             settings,

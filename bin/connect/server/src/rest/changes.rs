@@ -143,9 +143,10 @@ fn admit(call: &Call, definition: &mut Definition) -> Result<Option<String>, Err
     let Some(mut claim) = call.worker.claim(definition) else { return Ok(None) };
     let admitted = call.worker.rights.admit(&call.user, &mut claim);
     if admitted.as_ref().is_err_and(|failure| failure.is(ErrorCode::ClusterAuthorizationFailed)) {
-        let name = call.worker.settings.rights_name();
+        let name = call.worker.settings.internal_name("commands");
         return Err(Code::Forbidden.error(format!(
-            "To check your rights, the worker's own user needs an ACL for Write on the topic and the transactional id {name}."
+            "To check your rights, the worker's own user needs an ACL for Write on the topic and the transactional id {name}, \
+             and brokers of the worker's release."
         )));
     }
     definition.basis = claim.basis;
