@@ -14,7 +14,7 @@ def arrive(case: Case, published: str) -> None:
     case.sql("CREATE TABLE t2 PARTITION OF t FOR VALUES IN (2, 3); INSERT INTO t VALUES (2), (3); DELETE FROM t WHERE id = 2")
     case.expect_changes("c2 c3 d2 -2", "t2")
     case.stop()
-    case.run("""CREATE TABLE t3 (LIKE t); ALTER TABLE t ATTACH PARTITION t3 DEFAULT; INSERT INTO t VALUES (4), (5);
+    case.run("""BEGIN; CREATE TABLE t3 (LIKE t); ALTER TABLE t ATTACH PARTITION t3 DEFAULT; COMMIT; INSERT INTO t VALUES (4), (5);
         DELETE FROM t WHERE id = 4""", {"table.include.list": "public.t.*,public.more"})
     case.expect_changes("c4 c5 d4 -4", "t3")
 
@@ -82,9 +82,9 @@ def published_by_owner(case: Case) -> None:
     case.sql("BEGIN; CREATE TABLE t2 (LIKE t INCLUDING ALL); CREATE TABLE t3 (LIKE t INCLUDING ALL); INSERT INTO t2 VALUES (1); COMMIT")
     case.wait_status("warnings", "public.t3 is not read yet")
     case.catch_up()
-    case.sql(f"""BEGIN; ALTER PUBLICATION {case.name} ADD TABLE t2, t3 WHERE (id > 1); INSERT INTO t2 VALUES (2);
-        INSERT INTO t3 VALUES (1), (2); COMMIT""")
+    case.sql(f"""BEGIN; ALTER PUBLICATION {case.name} ADD TABLE t2, t3 WHERE (id > 1); INSERT INTO t2 VALUES (2); COMMIT""")
     case.expect_changes("r1 r2", "t2")
+    case.sql("INSERT INTO t3 VALUES (1), (2)")
     case.expect_changes("c2", "t3")
 
 
@@ -127,5 +127,46 @@ def returning_to_parent(case: Case) -> None:
     leave_and_return(case, False, "public.t1 has left the publication")
 
 
+def return_unseen(case: Case, moved: str, script: str) -> None:
+    """The count fits the changes, but an update is missing."""
+    case.run(TREE + f"CREATE TABLE sub PARTITION OF t DEFAULT PARTITION BY LIST (id); CREATE PUBLICATION {case.name} FOR TABLE t")
+    case.stop()
+    parent = "t" if moved == "sub" else "sub"
+    trip = f"ALTER TABLE {parent} DETACH PARTITION {moved}; UPDATE t2 SET n = 1; ALTER TABLE {parent} ATTACH PARTITION {moved} DEFAULT"
+    case.sql(script.format("CREATE TABLE t2 PARTITION OF sub DEFAULT", f"INSERT INTO t VALUES (2); {trip}"))
+    case.resume()
+    case.wait_status("trace", "public.t2", "would repeat")
+    case.accept_gap()
+    case.expect_changes("c2 r2", "t2")
+
+
+def new_and_back(case: Case) -> None:
+    return_unseen(case, "t2", "{}; BEGIN; {}; COMMIT")
+
+
+def new_and_back_at_once(case: Case) -> None:
+    return_unseen(case, "t2", "BEGIN; {}; {}; COMMIT")
+
+
+def new_and_back_with_parent(case: Case) -> None:
+    return_unseen(case, "sub", "{}; {}")
+
+
+def new_and_filled_at_once(case: Case) -> None:
+    case.run(TREE + f"CREATE PUBLICATION {case.name} FOR TABLE t")
+    case.sql("BEGIN; CREATE TABLE t2 PARTITION OF t DEFAULT; INSERT INTO t VALUES (2); COMMIT")
+    case.catch_up()
+    case.expect_changes("c2", "t2")
+
+
+def passing_under_a_warning(case: Case) -> None:
+    case.run(TREE + "CREATE TABLE p0 PARTITION OF t DEFAULT", VIA_ROOT)
+    case.sql("DROP TABLE p0")
+    case.wait_status("warnings", "partition")
+    case.sql("BEGIN; CREATE TABLE p PARTITION OF t DEFAULT; INSERT INTO t VALUES (2); DROP TABLE p; COMMIT")
+    case.expect_gap("public.p came, had changes, and went")
+
+
 CHECKS = [new_among_all_tables, new_in_schema, new_under_parent, new_root, chosen_partition, new_with_rows, renamed_into_the_list,
-          published_by_owner, passing_partition, passing_the_copy, returning_to_root, returning_to_parent]
+          published_by_owner, passing_partition, passing_the_copy, returning_to_root, returning_to_parent, new_and_back,
+          new_and_back_at_once, new_and_back_with_parent, new_and_filled_at_once, passing_under_a_warning]

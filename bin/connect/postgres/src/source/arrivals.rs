@@ -41,8 +41,8 @@ pub(super) struct Count {
     /// It has seen the transactions before this one, except for `open`.
     next: u32,
     open: Vec<u32>,
-    /// See [`Birth::moved`].
-    moved: Option<u32>,
+    /// A change of a transaction before this one may have been followed by an unpublished update, which no count shows.
+    trusted_from: Option<u32>,
 }
 
 /// Ids of transactions wrap around.
@@ -56,8 +56,7 @@ impl Arrival {
         let Proof::Pending(count) = &mut self.proof else { return };
         let is_counted = precedes(xid, count.next) && !count.open.contains(&xid);
         match change {
-            // It was published before, and may have changed while it was away.
-            _ if count.moved.is_some_and(|moved| precedes(xid, moved)) => self.proof = Proof::Missing,
+            _ if is_counted && count.trusted_from.is_some_and(|first| precedes(xid, first)) => self.proof = Proof::Missing,
             Change::Insert(_) => count.rows = count.rows.saturating_sub(is_counted.into()),
             Change::Delete(_) => count.rows = count.rows.saturating_add(is_counted.into()),
             Change::Truncate => self.proof = Proof::Given,
@@ -72,39 +71,62 @@ struct Birth {
     is_always_published: bool,
     /// Whether it is younger than what publishes it.
     is_younger: bool,
-    /// The last transaction that has attached, moved or published it, unless that has also created it.
-    moved: Option<u32>,
+    /// Whether it or an ancestor was attached, moved or published after its creation. The catalog can't tell that from a return.
+    /// What is older than the slots does not count, as it precedes all changes that are still to come.
+    has_moved: bool,
+    /// The transaction that has created it.
+    xid: u32,
+    /// The last command of that transaction that has attached, moved or published it, or 0.
+    last_move: u32,
 }
 
 async fn birth(database: &mut Database, table: &TableId) -> Result<Birth> {
     let sql = format!(
-        "/* birth */ SELECT puballtables AND NOT pubviaroot AND relfilenode = c.oid, puballtables OR EXISTS (
-                SELECT FROM pg_class a LEFT JOIN pg_publication_rel r ON prpubid = p.oid AND prrelid = a.oid
-                LEFT JOIN pg_publication_namespace s ON pnpubid = p.oid AND pnnspid = a.relnamespace
-                WHERE a.oid = ANY (c.oid || ARRAY(SELECT pg_partition_ancestors(c.oid)::oid)) AND least(r.oid, s.oid) < c.oid),
-            (SELECT id FROM (
-                SELECT xmin FROM pg_inherits WHERE inhrelid = c.oid UNION ALL
-                SELECT xmin FROM pg_publication_rel WHERE prpubid = p.oid AND prrelid = c.oid UNION ALL
-                SELECT xmin FROM pg_depend WHERE classid = c.tableoid AND objid = c.oid AND refclassid = 'pg_namespace'::regclass
-            ) moves (id) WHERE id <> d.xmin AND age(id) >= 0 ORDER BY age(id) LIMIT 1)
-        FROM pg_publication p, pg_class c JOIN pg_depend d ON classid = 'pg_type'::regclass AND objid = reltype AND deptype = 'i'
+        "/* birth */ SELECT puballtables AND NOT pubviaroot AND relfilenode = c.oid, puballtables OR is_younger,
+            has_moved AND (pubviaroot OR NOT puballtables), d.xmin, coalesce(last_move, 0)
+        FROM pg_publication p, pg_class c JOIN pg_depend d ON classid = 'pg_type'::regclass AND objid = reltype AND deptype = 'i',
+        LATERAL (
+            SELECT bool_or(is_older) is_younger,
+                bool_or(NOT is_older AND id <> b.xmin AND age(id) BETWEEN 0 AND
+                    (SELECT max(age(catalog_xmin)) FROM pg_replication_slots WHERE database = current_database())) has_moved,
+                max(command::text::int8) FILTER (WHERE id = d.xmin AND command::text::int8 > d.cmin::text::int8) last_move
+            FROM pg_class a JOIN pg_depend b ON b.classid = d.classid AND b.objid = a.reltype AND b.deptype = 'i', LATERAL (
+                SELECT xmin, cmin, false FROM pg_inherits WHERE inhrelid = a.oid UNION ALL
+                SELECT xmin, cmin, oid < c.oid FROM pg_publication_rel WHERE prpubid = p.oid AND prrelid = a.oid UNION ALL
+                SELECT xmin, cmin, oid < c.oid FROM pg_publication_namespace WHERE pnpubid = p.oid AND pnnspid = a.relnamespace UNION ALL
+                SELECT xmin, cmin, false FROM pg_depend WHERE classid = a.tableoid AND objid = a.oid AND refclassid = 'pg_namespace'::regclass
+            ) links (id, command, is_older)
+            WHERE a.oid = ANY (c.oid || ARRAY(SELECT pg_partition_ancestors(c.oid)::oid))) moves
         WHERE c.oid = {} AND pubname = {}",
         table.oid,
         quote_literal(&database.options.publication)
     );
     let row = database.session.query(&sql).await?.pop();
     let row = row.ok_or_else(|| Error::Outage(format!("the table {table} or its publication has just been dropped")))?;
-    Ok(Birth { is_always_published: row.flag(0), is_younger: row.flag(1), moved: row.parse(2).ok() })
+    Ok(Birth {
+        is_always_published: row.flag(0),
+        is_younger: row.flag(1),
+        has_moved: row.flag(2),
+        xid: row.parse(3)?,
+        last_move: row.parse(4)?,
+    })
 }
 
-async fn count(database: &mut Database, survey: &Survey, table: &Table, moved: Option<u32>) -> Result<Proof> {
+async fn count(database: &mut Database, survey: &Survey, table: &Table, birth: &Birth) -> Result<Proof> {
     let mut findings = Findings::default();
     check::readable(&database.options, table, &mut findings);
     check::conclude(&database.io, &findings).map_err(Error::Outage)?;
     let filter = catalog::published(database, &table.id).await?.and_then(|published| published.row_filter);
+    // A grant of single columns does not cover `cmin`.
+    let rights = format!("/* rights */ SELECT has_table_privilege({}::oid, 'SELECT')", table.id.oid);
+    let has_earlier_rows = match birth.last_move {
+        0 => "false".to_owned(),
+        command if database.session.row(&rights).await?.flag(0) => format!("bool_or(cmin::text::int8 < {command})"),
+        _ => "true".to_owned(),
+    };
     let sql = format!(
         "/* count */ SET LOCAL statement_timeout = {}; SELECT count(*), pg_snapshot_xmax(pg_current_snapshot())::xid,
-            to_json(ARRAY(SELECT pg_snapshot_xip(pg_current_snapshot())::xid::text::int8)) FROM {} WHERE ({})",
+            to_json(ARRAY(SELECT pg_snapshot_xip(pg_current_snapshot())::xid::text::int8)), {has_earlier_rows} FROM {} WHERE ({})",
         COUNT_PATIENCE.as_millis(),
         table.own_rows(),
         filter.as_deref().unwrap_or("true")
@@ -123,7 +145,7 @@ async fn count(database: &mut Database, survey: &Survey, table: &Table, moved: O
             rows,
             next: row.parse(1)?,
             open: serde_json::from_str(row.text(2)).map_err(malformed)?,
-            moved,
+            trusted_from: if birth.has_moved { Some(row.parse(1)?) } else { row.flag(3).then_some(birth.xid.wrapping_add(1)) },
         }),
     })
 }
@@ -146,7 +168,7 @@ pub(super) async fn examine(database: &mut Database, survey: &Survey, position: 
     let proof = if birth.is_always_published && !is_missed && !has_new_settings {
         Proof::Given
     } else {
-        count(database, survey, table, birth.moved).await?
+        count(database, survey, table, &birth).await?
     };
     let due = catalog::log_end(&mut database.session).await?;
     position.tables.entry(oid).and_modify(|known| {

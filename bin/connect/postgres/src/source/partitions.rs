@@ -10,6 +10,8 @@ use std::collections::BTreeMap;
 
 /// So many rows of a partition are looked at. Its oldest ones come first, as a rule.
 const SAMPLE_ROWS: usize = 1000;
+/// So many partitions that went are remembered for a table. A late change in another one is a gap.
+const DEPARTURES: usize = 100;
 
 struct Leaf {
     /// Quoted.
@@ -39,6 +41,8 @@ pub(super) async fn verify(database: &mut Database, roots: &[u32], position: &mu
         let new = trees.remove(root).unwrap_or_default();
         let old = known.partitions.replace(new.iter().map(|(oid, leaf)| (*oid, leaf.state)).collect());
         let Some(old) = old.filter(|_| !known.starts_afresh()) else { continue };
+        let earlier = known.departed.iter().filter(|_| known.doubts.contains(&Doubt::Partitions));
+        known.departed = old.keys().chain(earlier).filter(|oid| !new.contains_key(oid)).take(DEPARTURES).copied().collect();
         for verdict in compare(database, &format!("{}.{}", known.schema, known.name), &old, &new).await? {
             match verdict {
                 Verdict::Harmless => {}
@@ -66,7 +70,10 @@ pub(super) async fn in_stream(
         return Ok(());
     }
     // A look may have seen it go before the stream got here, and has then left a doubt.
-    let is_doubted = position.tables.get(&root).is_some_and(|known| known.doubts.contains(&Doubt::Partitions));
+    let is_doubted = position
+        .tables
+        .get(&root)
+        .is_some_and(|known| known.doubts.contains(&Doubt::Partitions) && known.departed.contains(&leaf.oid));
     catalog::wait_for_commit(database, xid).await?;
     verify(database, &[root], position).await?;
     if is_unknown(position) && (!is_doubted || matches!(left(database, leaf.oid).await?, Verdict::Gap(_))) {

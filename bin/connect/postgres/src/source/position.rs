@@ -141,6 +141,9 @@ pub(super) struct Progress {
     /// Of a partitioned table, by their oids.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub partitions: Option<BTreeMap<u32, Partition>>,
+    /// The partitions that looks have seen go, the latest first. The stream may still have changes in them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub departed: Vec<u32>,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub doubts: BTreeSet<Doubt>,
     /// Of a table that was already published when it appeared. No copy replaces its changes.
