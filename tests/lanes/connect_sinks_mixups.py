@@ -52,6 +52,26 @@ def mixup_of_two_sinks_in_one_place(site):
         owner.wait_notes({0: "owner", 1: "guest", 2: "heir"})
 
 
+def mixup_of_a_table_with_its_view(site):
+    for topic in ("base", "facade"):
+        site.produce(site.topic(topic), {1: topic})
+    base = Table(site, "base").start()
+    base.wait_notes({1: "base"})
+    site.database.sql("CREATE VIEW middle AS TABLE base; CREATE VIEW facade AS TABLE middle")
+    Table(site, "facade").start().wait_failure(base.name, "ottla.shared.target=true")
+    expect_equal(base.notes(), {"1": "base"})
+
+
+def mixup_of_an_index_with_its_alias(site):
+    for topic in ("proper", "nickname"):
+        site.produce(site.topic(topic), {1: topic})
+    proper = Index(site, "proper").start()
+    proper.wait_notes({1: "proper"})
+    site.search.ask("PUT", "/proper/_alias/nickname")
+    Index(site, "nickname").start().wait_failure(proper.name, "ottla.shared.target=true")
+    expect_equal(proper.notes(), {"1": "proper"})
+
+
 def mixup_of_a_truncate_with_the_rows_of_another_sink(site):
     for key, topic in enumerate(("journal", "second", "cutter")):
         site.produce(site.topic(topic), {key: topic})
@@ -98,6 +118,8 @@ CASES = [
     mixup_of_an_unwrapped_text_with_the_placeholder,
     mixup_of_a_changed_key_without_headers_with_an_insert,
     mixup_of_two_sinks_in_one_place,
+    mixup_of_a_table_with_its_view,
+    mixup_of_an_index_with_its_alias,
     mixup_of_a_truncate_with_the_rows_of_another_sink,
     mixup_of_topics_in_an_index_by_their_case,
     mixup_of_partitions_from_before_the_first_start,

@@ -15,10 +15,15 @@ const DESCRIBE: &str = "\
     LEFT JOIN pg_type t ON t.oid = a.atttypid LEFT JOIN pg_type item ON item.oid = t.typelem AND item.typtype = 'd' \
     WHERE c.oid = to_regclass($1)";
 
-/// The name `$1` with the schema in which the table is, or in which it would be created.
-pub(super) const FULL_NAME: &str = "SELECT format('%I.%I', coalesce(parts[cardinality(parts) - 1], \
+/// The name `$1` with the schema in which the table is, or in which it would be created. A view of one table has that table's name.
+pub(super) const FULL_NAME: &str = "\
+    SELECT coalesce((WITH RECURSIVE used (oid) AS (SELECT to_regclass($1)::oid UNION SELECT refobjid FROM used \
+    JOIN pg_rewrite r ON ev_class = used.oid AND ev_type = '1' \
+    JOIN pg_depend ON classid = r.tableoid AND objid = r.oid AND refclassid = 'pg_class'::regclass) \
+    SELECT min(format('%s.%I', relnamespace::regnamespace, relname)) FROM used JOIN pg_class USING (oid) \
+    WHERE relkind IN ('r', 'p', 'f') HAVING count(*) = 1), format('%I.%I', coalesce(parts[cardinality(parts) - 1], \
     (pg_identify_object_as_address('pg_class'::regclass, to_regclass($1), 0)).object_names[1], current_schema(), ''), \
-    parts[cardinality(parts)]) FROM parse_ident($1) parts";
+    parts[cardinality(parts)])) FROM parse_ident($1) parts";
 
 pub(super) struct Column {
     /// Without a length, such as `character varying[]`. A domain has that of its base.

@@ -25,6 +25,17 @@ pub(super) fn name(topic: &str) -> Result<String, DataError> {
     Err(DataError(format!("the name of the index {} {fault}. Choose another one with the transform RegexRouter", quoted(&name))))
 }
 
+/// The index behind an alias of one index. Other names stay, as do those of logs, and those that the user may not look up.
+pub(super) async fn resolve(client: &Client, name: &str) -> Result<String> {
+    if name.contains('/') {
+        return Ok(name.to_owned());
+    }
+    let answer = client.get(&format!("/{}/_mapping", segment(name.as_bytes()))).await?;
+    let found = if answer.is_missing() || answer.status == 403 { Json::Null } else { answer.success()? };
+    let only = found.as_object().filter(|indices| indices.len() == 1).and_then(|indices| indices.keys().next());
+    Ok(only.map_or(name, String::as_str).to_owned())
+}
+
 /// Gives an index the mapping of this schema, unless a person or a template has given it one.
 pub(super) async fn ensure_mapping(client: &Client, index: &str, schema: &Schema) -> Result<()> {
     let path = format!("/{}/_mapping", segment(index.as_bytes()));

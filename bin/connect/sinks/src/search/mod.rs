@@ -107,6 +107,10 @@ impl Sink for SearchSink {
         Some(Destination { name, spelling: record.topic.to_string(), effect: Effect::Replaces })
     }
 
+    fn full_name<'a>(&'a mut self, name: &'a str) -> Work<'a, String> {
+        Box::pin(index::resolve(&self.client, name))
+    }
+
     fn removal(&self) -> String {
         format!("DELETE {}", checkpoint::path(&self.client))
     }
