@@ -69,8 +69,9 @@ pub fn without_secrets(text: &str, config: &Value) -> String {
     let has_word = |text: &str| SECRET_WORDS.iter().any(|word| text.to_lowercase().contains(word));
     let is_secret = |(name, value): &(&String, &str)| {
         let has_login = value.contains("://") && (value.contains('@') || has_word(value));
+        let is_key = name.ends_with("key") && *name != "redis.key";
         // An error about a placeholder must name it.
-        !value.is_empty() && !value.starts_with("${") && (has_word(name) || name.ends_with("key") || has_login)
+        !value.is_empty() && !value.starts_with("${") && (has_word(name) || is_key || has_login)
     };
     let settings = config.as_object().into_iter().flatten().filter_map(|(name, value)| Some((name, value.as_str()?)));
     let mut is_hidden = vec![false; text.len()];
