@@ -44,7 +44,9 @@ impl Keys {
             }
             _ => return Err(format!("{SECRET} and {SECRET_FILE} are both set; remove one of them")),
         };
-        let mut secrets = Vec::from_iter(text.split_whitespace().map(str::to_owned));
+        let mut secrets = Vec::from_iter(
+            text.lines().filter(|line| !line.starts_with("# ")).flat_map(str::split_whitespace).map(str::to_owned),
+        );
         let accepts_unsigned = secrets.pop_if(|last| last.as_str() == NO_SECRET).is_some();
         if secrets.is_empty() || secrets.iter().any(|secret| secret.chars().count() < SECRET_CHARS_MIN) {
             return Err(format!(
@@ -81,7 +83,8 @@ impl Keys {
     fn encrypt(&self, definition: &Definition, passwords: &Config) -> Result<String, String> {
         let secret = self.secrets.first().ok_or_else(|| {
             format!(
-                "The worker has no secret to encrypt this value. Set its {SECRET} to the output of {RECIPE}. Or set its \
+                "The worker has no secret to encrypt this value. Set its {SECRET} to the output of {RECIPE}, \
+                 followed by the word `none` if its group has had connectors. Or set its \
                  config.providers, and make the whole value one placeholder, such as ${{file:PATH:KEY}}."
             )
         })?;

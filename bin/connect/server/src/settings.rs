@@ -98,7 +98,8 @@ impl Settings {
         let server = &settings.server;
         if server.needs_login() && settings.keys.secrets.is_empty() {
             return Err(format!(
-                "a worker with logins needs a secret to sign its connectors. Set {SECRET} to the output of {RECIPE}"
+                "a worker with logins needs a secret to sign its connectors. Set {SECRET} to the output of {RECIPE}, \
+                 followed by the word `none` if its group has had connectors"
             ));
         }
         ottla_service::registry::connect(server, &server.client, &server.client.security, REGISTRY_URL)?;
