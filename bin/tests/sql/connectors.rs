@@ -92,7 +92,7 @@ fn a_console_with_acls_refuses_a_worker_that_would_lend_its_rights() {
 
 #[test]
 fn a_workers_message_loses_the_secrets_of_the_settings() {
-    let config = json!({ "db.password": "hush", "api.key": "shé", "uri": "redis://u:p@h", "host": "h", "token": "${env:T}" });
+    let config = json!({ "db.password": "hush", "api.key": "shé", "uri": "redis://u:p@h", "host": "h", "redis.key": "at", "token": "${env:T}" });
     let shown = ottla_client::connect::without_secrets("h refuses hushé at redis://u:p@h for ${env:T}", &config);
     assert_eq!(shown, "h refuses ***** at ************* for ${env:T}");
 }
