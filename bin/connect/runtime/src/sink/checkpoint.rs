@@ -4,8 +4,10 @@
 //! each round in the state after it has read the round's records, and before it writes them. So a target can only have a round that
 //! the state lacks if the cluster has gone back in time.
 
+use super::inputs::Original;
 use crate::Result;
 use crate::offset_store::unreadable;
+use crate::pipeline::RawRecord;
 use ottla_client_core::TopicPartition;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
@@ -109,6 +111,9 @@ pub(super) struct State {
     pub(super) missing_letters: i64,
     /// Offset and checksum of the records after `done` that have a dead letter. No task delivers them, or writes another one.
     pub(super) lettered: BTreeMap<String, BTreeSet<(i64, u32)>>,
+    /// The exceptions: a replay has passed their letters, so a task delivers these records when it comes to them.
+    #[serde(default)]
+    pub(super) released: BTreeMap<String, BTreeSet<i64>>,
     /// The offsets that the group has last got, by the topic's id and the partition.
     pub(super) copied: BTreeMap<String, i64>,
     /// Whether a user has reset the offsets since the last start.
@@ -126,6 +131,23 @@ impl State {
 
     pub(super) fn json(&self) -> Json {
         json!(self)
+    }
+
+    pub(super) fn is_released(&self, key: &str, offset: i64) -> bool {
+        self.released.get(key).is_some_and(|all| all.contains(&offset))
+    }
+
+    pub(super) fn has_letter(&self, key: &str, offset: i64, raw: &RawRecord) -> bool {
+        self.lettered.get(key).is_some_and(|all| all.contains(&(offset, raw.checksum())))
+    }
+
+    /// A letter must not overtake the records before its original. Returns whether that is still to come, and takes its place.
+    pub(super) fn release(&mut self, Original { at, offset, raw }: &Original, position: &Checkpoint) -> bool {
+        let is_ahead = position.offset(at).is_some_and(|next| next <= *offset) && self.has_letter(&key_of(at), *offset, raw);
+        if is_ahead {
+            self.released.entry(key_of(at)).or_default().insert(*offset);
+        }
+        is_ahead
     }
 
     pub(super) fn is_edited(&self) -> bool {

@@ -49,6 +49,22 @@ impl DeadLetters {
         Ok(place)
     }
 
+    /// A restored cluster has forgotten the originals that a later replay has released.
+    pub(super) async fn release_passed(&self, io: &Io, position: &Checkpoint, state: &mut State) -> Result<()> {
+        if position.round <= state.round || state.lettered.is_empty() {
+            return Ok(());
+        }
+        let start = state.position().places.get(REPLAY_KEY).map_or(0, |place| place.offset);
+        let end = position.places[REPLAY_KEY].offset.min(high_watermark(io, &self.partition()).await?);
+        let mut take = |found: &Found<'_>| {
+            if let Some(original) = unwrap(io, found).filter(|it| !state.has_letter(REPLAY_KEY, found.offset, &it.raw)) {
+                state.release(&original, position);
+            }
+            Flow::More
+        };
+        scan(io, &self.partition(), start..end, &mut take).await.map(drop)
+    }
+
     /// A target that has fallen back gets records again. This notes those that have a letter, so that only a replay delivers them.
     pub(super) async fn recall(&self, io: &Io, position: &Checkpoint, state: &mut State) -> Result<()> {
         let Some(done) = state.done.as_ref().filter(|_| state.letters > 0 && !state.is_reset) else { return Ok(()) };

@@ -77,6 +77,10 @@ impl Delivery<'_> {
             *offsets = offsets.split_off(&(self.position.places.get(key).map_or(i64::MAX, |place| place.offset), 0));
             !offsets.is_empty()
         });
+        self.state.released.retain(|key, offsets| {
+            *offsets = offsets.split_off(&self.position.places.get(key).map_or(i64::MAX, |place| place.offset));
+            !offsets.is_empty()
+        });
         self.state.done = Some(self.position.clone());
         self.store.commit(&self.state.json()).await
     }
@@ -136,6 +140,13 @@ impl Delivery<'_> {
                 Some(original) if *item.key == *REPLAY_KEY && !self.job.reads(&original.at.topic)? => {
                     Fate::Bad(Fault::new(PUT, self.job.class, &"the connector does not read this topic"))
                 }
+                Some(original)
+                    if *item.key == *REPLAY_KEY
+                        && self.topics.contains_key(&original.at.topic)
+                        && self.state.release(original, &self.position) =>
+                {
+                    Fate::NoRecord
+                }
                 Some(original) => {
                     if allowed.insert(original.at.topic.clone()) {
                         self.io.check_right(&original.at.topic, Access::Read).await?;
@@ -156,7 +167,15 @@ impl Delivery<'_> {
     }
 
     fn has_letter(&self, item: &Item, original: &Original) -> bool {
-        self.state.lettered.get(&*item.key).is_some_and(|all| all.contains(&(item.offset, original.raw.checksum())))
+        self.state.has_letter(&item.key, item.offset, &original.raw) && !self.state.is_released(&item.key, item.offset)
+    }
+
+    /// Whether a replay still waits for records that come in place of their letters.
+    pub(super) fn awaits_originals(&self) -> bool {
+        self.state.released.iter().any(|(key, offsets)| {
+            partition_of(key)
+                .is_some_and(|at| self.topics.contains_key(&at.topic) && self.position.offset(&at) <= offsets.last().copied())
+        })
     }
 
     /// Adds the size of the record to `total`.
@@ -202,6 +221,9 @@ impl Delivery<'_> {
                 self.io.check_right(&letters.topic, Access::Write).await?;
                 dead_letter::wrap(self.io, original, fault).add_to(&mut self.store.producer, letters.partition())?;
                 self.state.lettered.entry(item.key.to_string()).or_default().insert((item.offset, original.raw.checksum()));
+                if let Some(released) = self.state.released.get_mut(&*item.key) {
+                    released.remove(&item.offset);
+                }
                 self.state.letters += 1;
             }
             *fate = Fate::Skipped;
@@ -267,7 +289,7 @@ impl Delivery<'_> {
             match fate {
                 Fate::Pending(_) | Fate::Written => {
                     counters.written += 1;
-                    counters.replayed += u64::from(*item.key == *REPLAY_KEY);
+                    counters.replayed += u64::from(*item.key == *REPLAY_KEY || self.state.is_released(&item.key, item.offset));
                 }
                 Fate::Filtered => counters.filtered += 1,
                 Fate::Skipped | Fate::Bad(_) => counters.skipped += 1,

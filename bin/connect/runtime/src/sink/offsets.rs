@@ -15,11 +15,14 @@ pub(crate) fn list(stored: Option<Json>) -> Result<Vec<Offset>> {
     let places = State::read(stored)?.position().places;
     let mut offsets = Vec::from_iter(places.iter().filter_map(|(key, place)| Some((partition_of(key)?, place.offset))));
     offsets.sort();
-    let entry = |(at, offset): (TopicPartition, i64)| Offset {
+    Ok(offsets.iter().map(|(at, offset)| entry(at, *offset)).collect())
+}
+
+pub(super) fn entry(at: &TopicPartition, offset: i64) -> Offset {
+    Offset {
         partition: json!({"kafka_topic": at.topic.as_str(), "kafka_partition": at.partition}),
         offset: json!({"kafka_offset": offset}),
-    };
-    Ok(offsets.into_iter().map(entry).collect())
+    }
 }
 
 pub(crate) async fn measure(io: &Io, job: &SinkJob, stored: Option<Json>) -> Result<()> {
@@ -50,6 +53,7 @@ pub(crate) async fn alter(io: &Io, job: &SinkJob, stored: Option<Json>, offsets:
             None => return Err(Error::Fatal(format!("the connector does not read {at}; name a partition of its topics"))),
         };
         state.lettered.remove(&key_of(&at));
+        state.released.remove(&key_of(&at));
         state.edits.insert(key_of(&at), place);
     }
     Ok(state.json())

@@ -38,6 +38,7 @@ pub(crate) async fn run(io: &Io, job: &SinkJob, store: &mut OffsetStore) -> Resu
             letters.warn_of_expiry(io, place.offset).await?;
         }
         position.places.insert(REPLAY_KEY.to_owned(), place);
+        letters.release_passed(io, &position, &mut state).await?;
         letters.recall(io, &position, &mut state).await?;
     }
     let (pipeline, claims) = (job.pipeline.clone(), BTreeSet::new());
@@ -50,7 +51,6 @@ pub(crate) async fn run(io: &Io, job: &SinkJob, store: &mut OffsetStore) -> Resu
     if let Some(letters) = &job.dead_letters {
         replay(&mut delivery, letters).await?;
     }
-    io.status(|status| (status.is_open, status.is_replaying) = (true, false));
     let ended = follow(&mut delivery).await;
     if ended == Err(Error::Stopped) {
         delivery.settle().await?;
@@ -83,6 +83,7 @@ async fn follow(delivery: &mut Delivery<'_>) -> Result<()> {
     let lost_topic = notices::lost_topic(delivery)?;
     let (mut inputs, mut refreshed) = (Inputs::new(topics, &delivery.position, io.now_ms()), io.now());
     loop {
+        io.status(|status| (status.is_open, status.is_replaying) = (true, delivery.awaits_originals()));
         if job.connector.deletes_by_key() {
             let is_unsettled = delivery.state.done.as_ref() != Some(&delivery.position);
             inputs.stamp(&mut delivery.position, is_unsettled || io.is_stopping());

@@ -192,6 +192,34 @@ fn a_target_that_falls_back_makes_no_second_letter() {
 }
 
 #[test]
+fn a_repeated_replay_keeps_the_order_of_a_key() {
+    for is_interrupted in [false, true] {
+        tell(&[SINK, LETTERS], async |story| {
+            story.produce("a").await;
+            story.start().await;
+            let mut earlier = TARGET.with_borrow(Clone::clone);
+            for (words, bad) in [("k=1 k=2!", "k=2!"), ("k=3 k=4!", "k=4!")] {
+                story.produce(words).await;
+                TARGET.with_borrow_mut(|target| target.mended.push(bad));
+                assert_eq!(story.replay().await, Ok(1));
+            }
+            earlier.mended.push("k=2!");
+            if is_interrupted {
+                TARGET.set(earlier.clone());
+                TARGET.with_borrow_mut(|target| target.is_full = true);
+                story.wait().await;
+                story.stop().await;
+            }
+            TARGET.set(earlier);
+            story.start().await;
+            assert_eq!((target(), story.status().is_replaying), ("a k=1 k=2! k=3".into(), false));
+            TARGET.with_borrow_mut(|target| target.mended.push("k=4!"));
+            assert_eq!((story.replay().await, target()), (Ok(1), "a k=1 k=2! k=3 k=4!".into()));
+        });
+    }
+}
+
+#[test]
 fn a_target_that_falls_back_by_too_many_letters_is_an_error() {
     tell(&[SINK, LETTERS, "value.converter=JsonConverter"], async |story| {
         story.produce("x").await;
