@@ -2,14 +2,27 @@
 
 use super::delivery::Delivery;
 use super::inputs::DEPOSITION_TIME;
+use super::offsets::entry;
 use crate::partitions::all_of;
 use crate::{Error, Result};
 use ottla_client_core::TopicPartition;
 use ottla_client_core::offsets::{Committed, Committer, Positions};
+use serde_json::json;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 const PAUSE: Duration = Duration::from_secs(1);
+/// An error lists the offsets of up to so many partitions.
+const LISTED_PARTITIONS: usize = 16;
+
+fn as_file(found: &Positions) -> String {
+    if found.len() > LISTED_PARTITIONS {
+        return String::new();
+    }
+    let entries = found.iter().map(|(at, it)| entry(at, it.offset));
+    let offsets = Vec::from_iter(entries.map(|it| json!({"partition": it.partition, "offset": it.offset})));
+    format!("; the group's offsets as FILE: {}", json!({"offsets": offsets}))
+}
 
 impl Delivery<'_> {
     /// Commits the position if the cluster or the group lacks it.
@@ -42,12 +55,13 @@ impl Delivery<'_> {
     pub(super) async fn check_group(&mut self) -> Result<()> {
         let (io, deadline) = (self.io, self.io.now() + DEPOSITION_TIME);
         let (group, name) = (io.names().consumer_group(), &io.names().connector);
-        while self.is_moved(&group).await? {
+        while let Some(found) = self.moved(&group).await? {
             if io.now() >= deadline {
                 return Err(Error::Fatal(format!(
                     "a tool or consumer has changed the offsets of group {group}, but they are only a copy; to move the connector, \
                      run `ottla connect reset {name}`, or stop it and run `ottla connect offsets {name} --set FILE`; to go on where \
-                     it was, run `ottla group delete {group}` and restart it"
+                     it was, run `ottla group delete {group}` and restart it{}",
+                    as_file(&found)
                 )));
             }
             io.sleep(PAUSE).await?;
@@ -55,13 +69,13 @@ impl Delivery<'_> {
         Ok(())
     }
 
-    async fn is_moved(&mut self, group: &str) -> Result<bool> {
+    async fn moved(&mut self, group: &str) -> Result<Option<Positions>> {
         if self.state.copied.is_empty() || self.topics.is_empty() {
-            return Ok(false);
+            return Ok(None);
         }
         let partitions = all_of(self.topics).into_iter().collect();
         let found = self.io.ask(|exchange| self.store.producer.poll_committed(exchange, group, &partitions)).await?;
-        Ok(self.differs(&found, &self.state.copied))
+        Ok(self.differs(&found, &self.state.copied).then_some(found))
     }
 
     fn differs(&self, found: &Positions, copied: &BTreeMap<String, i64>) -> bool {

@@ -48,9 +48,10 @@ pub(super) async fn check(delivery: &mut Delivery<'_>, place: &str, Original { a
     let places = (0..topic.partitions).filter_map(|number| position.places.get(&key_of(&TopicPartition::new(&at.topic, number))));
     if places.fold(missed, |bits, place| bits | place.missed) == ALL {
         return Err(Error::Fatal(format!(
-            "the key at offset {offset} of {at} may also be in another partition, so an older record could win: the topic has got \
-             more partitions, or its producers don't share a usual partitioner; create and fill it again, empty the target and run \
-             `ottla connect reset {}`; or, if each key has always been in one partition, set {CUSTOM_PARTITIONER}=true",
+            "the key at offset {offset} of {at} may also be in another partition, so an older record could win: usually the \
+             producers have different partitioners, so set partitioner=murmur2_random in kcat and other clients of librdkafka; if \
+             each key has always been in one partition, set {CUSTOM_PARTITIONER}=true to go on; if keys have moved, as when a topic \
+             gets more partitions, create and fill it again, empty the target and run `ottla connect reset {}`",
             io.names().connector
         )));
     }
