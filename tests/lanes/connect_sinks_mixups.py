@@ -81,6 +81,38 @@ def mixup_of_a_truncate_with_the_rows_of_another_sink(site):
     Ledger(site, "cutter").start(routed_to("journal") | {"truncate.enabled": "true", "ottla.shared.target": "true"}).wait_failure("truncate.enabled=false")
 
 
+def no_mixup_with_a_former_name_or_a_refilled_topic(site):
+    for key, topic in enumerate(("west", "east")):
+        site.produce(site.topic(topic), {key: "old"})
+    both = routed_to("west") | {"topics": "west,east", "truncate.enabled": "true"}
+    sink = Table(site, "west").start(both)
+    sink.wait_notes({0: "old", 1: "old"})
+    site.worker.ask("DELETE", f"/connectors/{sink.name}")
+    site.database.sql("TRUNCATE west")
+    sink.name = "renamed"
+    sink.start(both).wait_notes({0: "old", 1: "old"})
+    sink.order("stop")
+    ottla(site.cluster, "topic", "delete", "west")
+    site.produce(site.topic("west"), {0: "new"})
+    stranger = Table(site, "west")
+    stranger.name = "stranger"
+    stranger.start(both | {"topics": "west"}).wait_failure("an earlier topic of that name", "in both and remove the list")
+    site.worker.ask("DELETE", f"/connectors/{sink.name}/offsets")
+    sink.resume()
+    sink.wait_notes({0: "new", 1: "old"})
+
+
+def no_mixup_of_keys_that_never_meet(site):
+    by_offset = {"primary.key.mode": "kafka", "delete.enabled": "false"}
+    for name, first, second in (("sharing", {"ottla.shared.target": "true"}, {}), ("numbered", by_offset, by_offset)):
+        for key, topic in enumerate((name, f"{name}2")):
+            site.produce(site.topic(topic), {key: "a"})
+        sink = Table(site, name).start(first)
+        sink.wait_notes({0: "a"})
+        Table(site, f"{name}2").start(routed_to(name) | second)
+        sink.wait_notes({0: "a", 1: "a"})
+
+
 def mixup_of_topics_in_an_index_by_their_case(site):
     for topic in ("Cased", "cased"):
         site.produce(site.topic(topic), {1: topic})
@@ -97,7 +129,7 @@ def mixup_of_partitions_from_before_the_first_start(site):
     site.produce(site.topic("widened", 2), notes)
     ottla(site.cluster, "topic", "create-partitions", "widened", "--partitions", "3")
     site.produce("widened", dict.fromkeys(notes, "new"))
-    Table(site, "widened").start().wait_failure("another partition", "ottla.custom.partitioner")
+    Table(site, "widened").start().wait_failure("another partition", "murmur2_random", "ottla.custom.partitioner")
 
 
 def mixup_of_the_group_with_the_position(site):
@@ -107,7 +139,7 @@ def mixup_of_the_group_with_the_position(site):
     sink.order("restart")
     ottla(site.cluster, "group", "reset", f"connect-{sink.name}", "--topic", "rewound", "--to-earliest", "--execute")
     site.produce("rewound", {2: "b"})
-    sink.wait_failure(f"ottla group delete connect-{sink.name}")
+    sink.wait_failure(f"ottla group delete connect-{sink.name}", '{"offsets":[', '{"kafka_offset":0}')
     ottla(site.cluster, "group", "delete", f"connect-{sink.name}")
     sink.order("restart")
     site.produce("rewound", {3: "c"})
@@ -121,6 +153,8 @@ CASES = [
     mixup_of_a_table_with_its_view,
     mixup_of_an_index_with_its_alias,
     mixup_of_a_truncate_with_the_rows_of_another_sink,
+    no_mixup_with_a_former_name_or_a_refilled_topic,
+    no_mixup_of_keys_that_never_meet,
     mixup_of_topics_in_an_index_by_their_case,
     mixup_of_partitions_from_before_the_first_start,
     mixup_of_the_group_with_the_position,

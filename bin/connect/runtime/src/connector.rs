@@ -102,7 +102,7 @@ impl Connector {
         };
         let job = match class.build {
             Build::Source(build) => Job::Source(SourceJob::read(build(&mut settings), &mut settings)),
-            Build::Sink(build) => Job::Sink(SinkJob::read(class.name, build(&mut settings), &mut settings)),
+            Build::Sink(build) => Job::Sink(SinkJob::read(class.name, build(&mut settings), config, &mut settings)),
         };
         read_common(&mut settings);
         let report = settings.finish();

@@ -5,7 +5,7 @@ use crate::pipeline::Pipeline;
 use crate::{SinkConnector, SourceConnector, TopicShape};
 use ottla_base::record::Codec;
 use ottla_client_core::offsets::{EARLIEST, LATEST};
-use ottla_connect_data::{JavaRegex, Settings};
+use ottla_connect_data::{Config, JavaRegex, Settings};
 use std::collections::BTreeSet;
 
 pub(crate) const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
@@ -98,6 +98,7 @@ pub(crate) struct SinkJob {
     pub(crate) start: i64,
     pub(crate) checks_placement: bool,
     pub(crate) shares_target: bool,
+    pub(crate) routing: u32,
 }
 
 pub(crate) struct DeadLetters {
@@ -105,13 +106,26 @@ pub(crate) struct DeadLetters {
     pub(crate) shape: TopicShape,
 }
 
+/// A checksum of the settings that choose a sink's topics and their tables.
+fn routing(config: &Config) -> u32 {
+    const PREFIXES: [&str; 5] = ["topics", "transforms", "predicates", "collection.", "table."];
+    let chosen = Vec::from_iter(config.iter().filter(|(name, _)| PREFIXES.iter().any(|prefix| name.starts_with(prefix))));
+    crc_fast::crc32_iso_hdlc(serde_json::json!(chosen).to_string().as_bytes())
+}
+
 impl SinkJob {
-    pub(crate) fn read(class: &'static str, connector: Box<dyn SinkConnector>, settings: &mut Settings) -> SinkJob {
+    pub(crate) fn read(
+        class: &'static str,
+        connector: Box<dyn SinkConnector>,
+        config: &Config,
+        settings: &mut Settings,
+    ) -> SinkJob {
         settings.only("consumer.override.isolation.level", "read_committed");
         let mut job = SinkJob {
             class,
             checks_placement: !settings.boolean(CUSTOM_PARTITIONER, false) && connector.needs_fixed_partitions(),
             shares_target: settings.boolean(SHARED_TARGET, false),
+            routing: routing(config),
             connector,
             pipeline: Pipeline::read_for_sink(settings),
             tolerance: Tolerance::read(settings),

@@ -88,6 +88,8 @@ pub struct Destination {
 pub enum Effect {
     /// Nothing.
     Appends,
+    /// It replaces those with the same topic name, partition and offset.
+    ReplacesByOffset,
     /// It replaces or deletes those with its keys.
     Replaces,
     /// It may remove all.

@@ -7,6 +7,7 @@ use super::delivery::Delivery;
 use super::{Destination, Effect, Outcome, SinkRecord, Swap};
 use crate::limits::{CLAIMS_MAX, WRITERS_BYTES_MAX};
 use crate::options::SHARED_TARGET;
+use crate::partitions::Topics;
 use crate::{Error, Result};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -26,6 +27,8 @@ struct Writer {
     connector: String,
     spelling: String,
     effect: Effect,
+    is_shared: bool,
+    routing: u32,
     /// The id of each topic. Another cluster may have the same names.
     topics: BTreeMap<String, String>,
 }
@@ -36,13 +39,32 @@ impl Writer {
     }
 
     /// The remedy, if the two can harm each other's rows. Two readers of one topic end with the same rows.
-    fn clash(&self, other: &Writer, topic: &str, is_shared: bool) -> Option<String> {
+    fn clash(&self, other: &Writer, topic: &str, read: &Topics) -> Option<String> {
+        let is_foreign = !self.is_shared && !other.is_shared && self.topics.get(topic) != other.topics.get(topic);
+        let share = || format!("set {SHARED_TARGET}=true if their keys never meet");
         match self.effect.max(other.effect) {
-            Effect::Truncates if self.topics != other.topics => Some("set truncate.enabled=false in both".to_owned()),
-            Effect::Replaces if !is_shared && self.topics.get(topic) != other.topics.get(topic) => {
-                Some(format!("set {SHARED_TARGET}=true if their keys never meet"))
-            }
-            Effect::Appends | Effect::Replaces | Effect::Truncates => None,
+            Effect::Truncates => (self.topics != other.topics && !self.is_twin(other, read))
+                .then(|| "set truncate.enabled=false in both and remove the list of writers".to_owned()),
+            Effect::Replaces => is_foreign.then(share),
+            Effect::ReplacesByOffset => (is_foreign && other.topics.contains_key(topic)).then(share),
+            Effect::Appends => None,
+        }
+    }
+
+    /// Whether both bring the same topics here, though one has not come to all of them yet.
+    fn is_twin(&self, other: &Writer, read: &Topics) -> bool {
+        self.routing == other.routing
+            && other.topics.iter().all(|(name, id)| read.get(name.as_str()).is_none_or(|topic| topic.id.to_string() == *id))
+            && other.topics.keys().any(|name| read.contains_key(name.as_str()))
+    }
+}
+
+/// The task has accepted its topics as the successors of those that it wrote before: they were restored, or a user has reset it.
+fn renew_ids(writers: &mut [Writer], own: &Writer, read: &Topics) {
+    let Some(old) = writers.iter().find(|writer| writer.is(own)).map(|old| old.topics.clone()) else { return };
+    for (name, id) in writers.iter_mut().flat_map(|writer| &mut writer.topics) {
+        if let Some(topic) = read.get(name.as_str()).filter(|_| old.get(name) == Some(id)) {
+            *id = topic.id.to_string();
         }
     }
 }
@@ -71,18 +93,31 @@ async fn enter(delivery: &mut Delivery<'_>, destination: &Destination, topic: &s
     let mut writers =
         stored.as_deref().map_or(Some(Vec::new()), parse).ok_or_else(|| unusable("is damaged, or of a newer release"))?;
     let (group, connector, spelling) = (io.names().group.clone(), io.names().connector.clone(), destination.spelling.clone());
-    let mut own = Writer { group, connector, spelling, effect: destination.effect, topics: BTreeMap::new() };
+    let mut own = Writer {
+        group,
+        connector,
+        spelling,
+        effect: destination.effect,
+        is_shared: job.shares_target,
+        routing: job.routing,
+        topics: BTreeMap::new(),
+    };
+    let before = writers.clone();
+    renew_ids(&mut writers, &own, topics);
     let old = writers.iter().position(|writer| writer.is(&own)).map(|index| writers.remove(index));
     own.topics.extend(old.iter().flat_map(|old| old.topics.clone()));
     own.topics.extend(topics.get(topic).map(|found| (topic.to_owned(), found.id.to_string())));
-    if old.as_ref() == Some(&own) {
+    if before.contains(&own) {
         return Ok(());
     }
-    if let Some((other, remedy)) = writers.iter().find_map(|other| Some((other, own.clash(other, topic, job.shares_target)?))) {
+    let is_new = old.as_ref() != Some(&own);
+    if is_new && let Some((other, remedy)) = writers.iter().find_map(|other| Some((other, own.clash(other, topic, topics)?))) {
+        let is_namesake = other.topics.get(topic).is_some_and(|id| Some(id) != own.topics.get(topic));
+        let what = if is_namesake { "an earlier topic of that name, or one of another cluster" } else { "another topic" };
         return Err(Error::Fatal(format!(
-            "topic {topic} would go to {name}, where connector {} of group {} has written another topic, so they could replace or \
-             remove each other's data; give each a place of its own, or {remedy}; if that data is gone, restart this connector \
-             after you have run in the target: {removal}",
+            "topic {topic} would go to {name}, where connector {} of group {} has written {what}, so they could replace or \
+             remove each other's data; give each a place of its own, or {remedy}; if that data is gone, remove the list of \
+             writers; to do so, restart this connector after you have run in the target: {removal}",
             other.connector, other.group
         )));
     }

@@ -158,6 +158,7 @@ impl Sink for PostgresSink {
         let effect = match &*self.options {
             Options { truncates: true, .. } => Effect::Truncates,
             Options { deletes: false, insert_mode: InsertMode::Insert, .. } => Effect::Appends,
+            Options { deletes: false, key_mode: KeyMode::Kafka, .. } => Effect::ReplacesByOffset,
             Options { .. } => Effect::Replaces,
         };
         Some(Destination { name: self.options.table(record).ok()?.to_string(), spelling: String::new(), effect })
