@@ -1,4 +1,8 @@
 """Tables and partitions that come or go while a source exists, for `connect_source.py`."""
+import os
+import subprocess
+
+from brokers import binary
 from connect_source_case import SLOWLY, TABLE, Case, contains
 from containers import expect, wait_for
 
@@ -167,6 +171,77 @@ def passing_under_a_warning(case: Case) -> None:
     case.expect_gap("public.p came, had changes, and went")
 
 
+def migrations(case: Case) -> None:
+    """Each statement commits by itself, and all precede the counts."""
+    settings = {"table.include.list": "public.t.*,public.t2"}
+    case.run(TREE + f"CREATE PUBLICATION {case.name} FOR TABLE t", settings)
+    case.wait_status("warnings", "matches no table yet")
+    with case.frozen_worker():
+        case.sql(f"""CREATE TABLE t2 (LIKE t INCLUDING ALL); ALTER PUBLICATION {case.name} ADD TABLE t2; INSERT INTO t2 VALUES (1), (2);
+            UPDATE t2 SET n = 1 WHERE id = 1; DELETE FROM t2 WHERE id = 2;
+            CREATE TABLE t3 (LIKE t); ALTER TABLE t ATTACH PARTITION t3 FOR VALUES IN (3); INSERT INTO t VALUES (3);
+            CREATE TABLE sub (LIKE t) PARTITION BY LIST (id); ALTER TABLE t ATTACH PARTITION sub DEFAULT;
+            CREATE TABLE t4 PARTITION OF sub DEFAULT; INSERT INTO t VALUES (4)""")
+    for table, changes in {"t2": "c1 c2 u1 d2 -2", "t3": "c3", "t4": "c4"}.items():
+        case.expect_changes(changes, table)
+    wait_for("the warning's end", lambda: "no table yet" not in str(case.task()))
+
+
+def early_mover(case: Case, afterwards: str = "") -> None:
+    """The transaction that takes the table away and back is older than all its changes."""
+    case.run(TREE + f"CREATE PUBLICATION {case.name} FOR TABLE t")
+    case.stop()
+    case.sql("CREATE TABLE t2 PARTITION OF t DEFAULT")
+    trip = "ALTER TABLE t DETACH PARTITION t2; UPDATE t2 SET n = 1; ALTER TABLE t ATTACH PARTITION t2 DEFAULT"
+    with case.transaction("CREATE TABLE early ()", trip):
+        case.sql("INSERT INTO t VALUES (2)")
+    case.sql(afterwards)
+    case.resume()
+    case.wait_status("trace", "public.t2", "would repeat")
+
+
+def early_mover_overwritten(case: Case) -> None:
+    early_mover(case, "UPDATE t SET n = 2")
+
+
+def loaded_after_truncate(case: Case) -> None:
+    """The error's commands work as they are."""
+    case.run(TABLE, {"publication.autocreate.mode": "all_tables"})
+    case.stop()
+    case.sql("""CREATE TABLE t2 (LIKE t INCLUDING ALL); TRUNCATE t2; ALTER TABLE t2 SET UNLOGGED; INSERT INTO t2 VALUES (1);
+        ALTER TABLE t2 SET LOGGED""")
+    case.resume()
+    case.wait_status("trace", "public.t2", "would repeat")
+    commands = case.task()["trace"].split("`")[1]
+    contains(commands, case.offset()["lsn"])
+    subprocess.run(["sh", "-c", 'ottla() { command "$0" "$@"; }; ' + commands, binary()], check=True, stdout=subprocess.DEVNULL,
+                   env=os.environ | {"OTTLA_CONNECT_SERVER": case.worker.url})
+    case.expect_changes("r1", "t2")
+
+
+def only_inserts(case: Case) -> None:
+    """An unpublished delete must not make up for a row that was brought along."""
+    case.run(TREE + f"CREATE PUBLICATION {case.name} FOR TABLE t WITH (publish = 'insert')", {"skipped.operations": "u,d,t"})
+    with case.frozen_worker():
+        case.sql("CREATE TABLE t2 PARTITION OF t FOR VALUES IN (2, 3); INSERT INTO t VALUES (2), (3); DELETE FROM t WHERE id = 2")
+    case.expect_changes("c2 c3", "t2")
+    with case.frozen_worker():
+        case.sql("""BEGIN; CREATE TABLE t3 (LIKE t); INSERT INTO t3 VALUES (4); ALTER TABLE t ATTACH PARTITION t3 DEFAULT; COMMIT;
+            INSERT INTO t VALUES (5); DELETE FROM t WHERE id = 5""")
+    case.wait_status("trace", "public.t3", "would repeat")
+
+
+def retention(case: Case) -> None:
+    case.run(TREE + "CREATE TABLE p PARTITION OF t DEFAULT; INSERT INTO t VALUES (1), (2); ANALYZE t", VIA_ROOT)
+    case.sql("DROP TABLE p")
+    case.wait_status("warnings", "public.t has other partitions")
+    case.stop()
+    case.run("", VIA_ROOT | {"skipped.operations": "none"})
+    case.sql("DROP TABLE t1")
+    case.expect_gap("skipped.operations")
+
+
 CHECKS = [new_among_all_tables, new_in_schema, new_under_parent, new_root, chosen_partition, new_with_rows, renamed_into_the_list,
           published_by_owner, passing_partition, passing_the_copy, returning_to_root, returning_to_parent, new_and_back,
-          new_and_back_at_once, new_and_back_with_parent, new_and_filled_at_once, passing_under_a_warning]
+          new_and_back_at_once, new_and_back_with_parent, new_and_filled_at_once, passing_under_a_warning, migrations, early_mover,
+          early_mover_overwritten, loaded_after_truncate, only_inserts, retention]

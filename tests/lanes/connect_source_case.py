@@ -47,13 +47,13 @@ class Case:
         return self.server.sql(statements, self.name)
 
     @contextlib.contextmanager
-    def transaction(self, statements: str) -> Iterator[str]:
-        """Stays open, and then commits. Gives the id of its process."""
+    def transaction(self, statements: str, last: str = "") -> Iterator[str]:
+        """Stays open, and then runs `last` and commits. Gives the id of its process."""
         with subprocess.Popen([*self.server.client("psql", self.name), "-XAtq", "-vON_ERROR_STOP=1"], text=True,
                               stdin=subprocess.PIPE, stdout=subprocess.PIPE) as psql:
             print(f"BEGIN; {statements}; SELECT pg_backend_pid();", file=psql.stdin, flush=True)
             yield psql.stdout.readline().strip()
-            psql.communicate("COMMIT;")
+            psql.communicate(f"{last}; COMMIT;")
             same(psql.returncode, 0)
 
     @contextlib.contextmanager

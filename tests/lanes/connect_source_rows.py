@@ -237,8 +237,7 @@ def partition_gaps(case: Case) -> None:
     case.sql("VACUUM FULL p1")
     case.expect_lasting_warning("public.t has other partitions")
     for statement, cause in [("ALTER TABLE t ATTACH PARTITION p4 FOR VALUES IN (4)", "p4 was attached"),
-                             ("ALTER TABLE t DETACH PARTITION p2", "p2 was detached"), ("TRUNCATE p1", "p1 was truncated"),
-                             ("DROP TABLE p4", "with rows was dropped")]:
+                             ("ALTER TABLE t DETACH PARTITION p2", "p2 was detached"), ("TRUNCATE p1", "p1 was truncated")]:
         case.sql(statement)
         case.expect_gap(cause)
         case.accept_gap()

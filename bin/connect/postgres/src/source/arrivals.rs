@@ -8,12 +8,13 @@ use super::lsn::Lsn;
 use super::pgoutput::Change;
 use super::position::{Bookmark, Doubt, Position, Progress};
 use super::tables::{Survey, VANISHED};
-use super::{ACCEPT, Database, check, partitions};
-use crate::limits::COUNT_PATIENCE;
+use super::{Database, check, partitions};
+use crate::limits::{COUNT_PATIENCE, COUNTED_WRITERS_MAX};
 use crate::quote_literal;
 use crate::session::malformed;
 use ottla_connect_runtime::{Error, Findings, Result};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 const TIMED_OUT: &str = "57014";
 
@@ -36,13 +37,33 @@ pub(super) enum Proof {
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Count {
+    total: i64,
     /// The rows that no change has explained yet.
     rows: i64,
+    /// Whether the stream may have more rows, because it lacks deletes.
+    allows_surplus: bool,
     /// It has seen the transactions before this one, except for `open`.
     next: u32,
     open: Vec<u32>,
     /// A change of a transaction before this one may have been followed by an unpublished update, which no count shows.
     trusted_from: Option<u32>,
+    /// Of a table that has moved: the unexplained rows by the transaction that has written them. `trusted_from` is not enough,
+    /// because a transaction can get its id long before it moves the table.
+    writers: Option<BTreeMap<u32, u64>>,
+    /// Whether the stream has described the table again, as it does after a return. A change can then hide an unpublished one.
+    may_have_returned: bool,
+}
+
+impl Count {
+    fn explain(&mut self, xid: u32) {
+        if let Some(rows) = self.writers.as_mut().and_then(|writers| writers.get_mut(&xid)) {
+            *rows = rows.saturating_sub(1);
+        }
+    }
+
+    fn is_balanced(&self) -> bool {
+        (self.rows == 0 || self.rows < 0 && self.allows_surplus) && self.writers.iter().flatten().all(|(_, rows)| *rows == 0)
+    }
 }
 
 /// Ids of transactions wrap around.
@@ -56,12 +77,28 @@ impl Arrival {
         let Proof::Pending(count) = &mut self.proof else { return };
         let is_counted = precedes(xid, count.next) && !count.open.contains(&xid);
         match change {
-            _ if is_counted && count.trusted_from.is_some_and(|first| precedes(xid, first)) => self.proof = Proof::Missing,
-            Change::Insert(_) => count.rows = count.rows.saturating_sub(is_counted.into()),
-            Change::Delete(_) => count.rows = count.rows.saturating_add(is_counted.into()),
-            Change::Truncate => self.proof = Proof::Given,
-            Change::Update(..) => {}
+            Change::Truncate if !is_counted => self.proof = Proof::Given,
+            _ if !is_counted => {}
+            _ if count.trusted_from.is_some_and(|first| precedes(xid, first)) => self.proof = Proof::Missing,
+            Change::Insert(_) => {
+                count.rows = count.rows.saturating_sub(1);
+                count.explain(xid);
+            }
+            _ if count.may_have_returned => self.proof = Proof::Missing,
+            Change::Update(..) => count.explain(xid),
+            Change::Delete(_) => count.rows = count.rows.saturating_add(1),
+            Change::Truncate => count.rows = count.total,
         }
+    }
+
+    pub fn note_description(&mut self) {
+        if let Proof::Pending(count) = &mut self.proof {
+            count.may_have_returned = self.first.is_some() && count.writers.is_some();
+        }
+    }
+
+    fn writers(&self) -> usize {
+        if let Proof::Pending(Count { writers: Some(writers), .. }) = &self.proof { writers.len() } else { 0 }
     }
 }
 
@@ -71,9 +108,12 @@ struct Birth {
     is_always_published: bool,
     /// Whether it is younger than what publishes it.
     is_younger: bool,
-    /// Whether it or an ancestor was attached, moved or published after its creation. The catalog can't tell that from a return.
-    /// What is older than the slots does not count, as it precedes all changes that are still to come.
-    has_moved: bool,
+    /// Whether it has its first file, and it and its ancestors are where they were created, under something that was published.
+    /// Attaching writes the catalog's rows of all columns again, which tells it from `PARTITION OF`.
+    is_native: bool,
+    /// The newest transaction that has attached, moved or published it or an ancestor after its creation. The catalog can't tell
+    /// that from a return. What is older than the slot does not count, as it precedes all changes that are still to come.
+    moved_by: Option<u32>,
     /// The transaction that has created it.
     xid: u32,
     /// The last command of that transaction that has attached, moved or published it, or 0.
@@ -83,21 +123,26 @@ struct Birth {
 async fn birth(database: &mut Database, table: &TableId) -> Result<Birth> {
     let sql = format!(
         "/* birth */ SELECT puballtables AND NOT pubviaroot AND relfilenode = c.oid, puballtables OR is_younger,
-            has_moved AND (pubviaroot OR NOT puballtables), d.xmin, coalesce(last_move, 0)
+            coalesce(CASE WHEN pubviaroot OR NOT puballtables THEN movers[1] END, '0'), d.xmin, coalesce(last_move, 0),
+            (puballtables OR is_younger) AND has_stayed AND relfilenode = c.oid
         FROM pg_publication p, pg_class c JOIN pg_depend d ON classid = 'pg_type'::regclass AND objid = reltype AND deptype = 'i',
         LATERAL (
             SELECT bool_or(is_older) is_younger,
-                bool_or(NOT is_older AND id <> b.xmin AND age(id) BETWEEN 0 AND
-                    (SELECT max(age(catalog_xmin)) FROM pg_replication_slots WHERE database = current_database())) has_moved,
+                array_agg(id ORDER BY age(id)) FILTER (WHERE NOT is_older AND id <> b.xmin AND age(id) <=
+                    (SELECT age(catalog_xmin) FROM pg_replication_slots WHERE slot_name = {}) AND age(id) >= 0) movers,
+                bool_and(is_older OR id = b.xmin AND (command = b.cmin OR is_parent AND EXISTS (
+                    SELECT FROM pg_attribute WHERE attrelid = a.oid AND attinhcount > 0 AND xmin = b.xmin AND cmin = b.cmin))) has_stayed,
                 max(command::text::int8) FILTER (WHERE id = d.xmin AND command::text::int8 > d.cmin::text::int8) last_move
             FROM pg_class a JOIN pg_depend b ON b.classid = d.classid AND b.objid = a.reltype AND b.deptype = 'i', LATERAL (
-                SELECT xmin, cmin, false FROM pg_inherits WHERE inhrelid = a.oid UNION ALL
-                SELECT xmin, cmin, oid < c.oid FROM pg_publication_rel WHERE prpubid = p.oid AND prrelid = a.oid UNION ALL
-                SELECT xmin, cmin, oid < c.oid FROM pg_publication_namespace WHERE pnpubid = p.oid AND pnnspid = a.relnamespace UNION ALL
-                SELECT xmin, cmin, false FROM pg_depend WHERE classid = a.tableoid AND objid = a.oid AND refclassid = 'pg_namespace'::regclass
-            ) links (id, command, is_older)
+                SELECT xmin, cmin, false, true FROM pg_inherits WHERE inhrelid = a.oid UNION ALL
+                SELECT xmin, cmin, oid < c.oid, false FROM pg_publication_rel WHERE prpubid = p.oid AND prrelid = a.oid UNION ALL
+                SELECT xmin, cmin, oid < c.oid, false FROM pg_publication_namespace WHERE pnpubid = p.oid AND pnnspid = a.relnamespace UNION ALL
+                SELECT xmin, cmin, false, false FROM pg_depend
+                WHERE classid = a.tableoid AND objid = a.oid AND refclassid = 'pg_namespace'::regclass
+            ) links (id, command, is_older, is_parent)
             WHERE a.oid = ANY (c.oid || ARRAY(SELECT pg_partition_ancestors(c.oid)::oid))) moves
         WHERE c.oid = {} AND pubname = {}",
+        quote_literal(&database.options.slot),
         table.oid,
         quote_literal(&database.options.publication)
     );
@@ -106,30 +151,40 @@ async fn birth(database: &mut Database, table: &TableId) -> Result<Birth> {
     Ok(Birth {
         is_always_published: row.flag(0),
         is_younger: row.flag(1),
-        has_moved: row.flag(2),
+        is_native: row.flag(5),
+        moved_by: Some(row.parse(2)?).filter(|xid| *xid != 0),
         xid: row.parse(3)?,
         last_move: row.parse(4)?,
     })
 }
 
-async fn count(database: &mut Database, survey: &Survey, table: &Table, birth: &Birth) -> Result<Proof> {
+/// The position has `room` for so many more writers.
+async fn count(database: &mut Database, survey: &Survey, table: &Table, birth: &Birth, room: usize) -> Result<Proof> {
     let mut findings = Findings::default();
     check::readable(&database.options, table, &mut findings);
     check::conclude(&database.io, &findings).map_err(Error::Outage)?;
     let filter = catalog::published(database, &table.id).await?.and_then(|published| published.row_filter);
-    // A grant of single columns does not cover `cmin`.
+    // A grant of single columns does not cover `cmin` and `xmin`.
     let rights = format!("/* rights */ SELECT has_table_privilege({}::oid, 'SELECT')", table.id.oid);
+    let may_look = (birth.last_move != 0 || birth.moved_by.is_some()) && database.session.row(&rights).await?.flag(0);
     let has_earlier_rows = match birth.last_move {
         0 => "false".to_owned(),
-        command if database.session.row(&rights).await?.flag(0) => format!("bool_or(cmin::text::int8 < {command})"),
+        command if may_look => format!("bool_or(cmin::text::int8 < {command})"),
         _ => "true".to_owned(),
+    };
+    let rows = format!("{} WHERE ({})", table.own_rows(), filter.as_deref().unwrap_or("true"));
+    let writers = if may_look && birth.moved_by.is_some() {
+        format!(
+            "SELECT CASE WHEN count(*) <= {room} THEN coalesce(json_object_agg(id, n), '{{}}') ELSE 'null' END
+            FROM (SELECT xmin::text, count(*) FROM {rows} GROUP BY 1 LIMIT {room} + 1) writers (id, n)"
+        )
+    } else {
+        "'null'".to_owned()
     };
     let sql = format!(
         "/* count */ SET LOCAL statement_timeout = {}; SELECT count(*), pg_snapshot_xmax(pg_current_snapshot())::xid,
-            to_json(ARRAY(SELECT pg_snapshot_xip(pg_current_snapshot())::xid::text::int8)), {has_earlier_rows} FROM {} WHERE ({})",
-        COUNT_PATIENCE.as_millis(),
-        table.own_rows(),
-        filter.as_deref().unwrap_or("true")
+            to_json(ARRAY(SELECT pg_snapshot_xip(pg_current_snapshot())::xid::text::int8)), {has_earlier_rows}, ({writers}) FROM {rows}",
+        COUNT_PATIENCE.as_millis()
     );
     let answers = match database.session.try_query(&sql).await? {
         Err(error) if error.code == TIMED_OUT => return Ok(Proof::Missing),
@@ -138,14 +193,26 @@ async fn count(database: &mut Database, survey: &Survey, table: &Table, birth: &
     };
     let row = answers.last().and_then(|answer| answer.rows.first()).ok_or_else(|| malformed("no count"))?;
     let omits = |operation| survey.publication.as_ref().is_some_and(|publication| publication.omitted.contains(&operation));
+    let writers: Option<BTreeMap<u32, u64>> = serde_json::from_str(row.text(4)).map_err(malformed)?;
+    let after_birth = (row.flag(3) && !birth.is_native).then_some(birth.xid.wrapping_add(1));
+    let trusted_from = match birth.moved_by {
+        Some(_) if writers.is_none() => Some(row.parse(1)?),
+        Some(xid) => after_birth.filter(|first| precedes(xid, *first)).or(Some(xid.wrapping_add(1))),
+        None => after_birth,
+    };
+    let needs_deletes = !(birth.is_native || writers.is_some() && omits("u"));
     Ok(match row.parse(0)? {
-        0 if omits("d") || omits("t") => Proof::Given,
-        _ if omits("d") => Proof::Missing,
+        0 if omits("d") || omits("t") && table.file != table.id.oid => Proof::Given,
+        _ if omits("d") && needs_deletes => Proof::Missing,
         rows => Proof::Pending(Count {
+            total: rows,
             rows,
+            allows_surplus: omits("d"),
             next: row.parse(1)?,
             open: serde_json::from_str(row.text(2)).map_err(malformed)?,
-            trusted_from: if birth.has_moved { Some(row.parse(1)?) } else { row.flag(3).then_some(birth.xid.wrapping_add(1)) },
+            trusted_from,
+            writers,
+            may_have_returned: false,
         }),
     })
 }
@@ -158,7 +225,8 @@ pub(super) async fn examine(database: &mut Database, survey: &Survey, position: 
     if position.unpublished.contains(&oid) || has_new_settings && is_missed {
         return Ok(());
     }
-    let birth = birth(database, &table.id).await?;
+    let mut birth = birth(database, &table.id).await?;
+    birth.is_native &= !is_missed;
     if has_new_settings && !birth.is_younger {
         return Ok(());
     }
@@ -168,7 +236,8 @@ pub(super) async fn examine(database: &mut Database, survey: &Survey, position: 
     let proof = if birth.is_always_published && !is_missed && !has_new_settings {
         Proof::Given
     } else {
-        count(database, survey, table, &birth).await?
+        let writers = position.tables.values().flat_map(|known| &known.arrival).map(Arrival::writers).sum();
+        count(database, survey, table, &birth, COUNTED_WRITERS_MAX.saturating_sub(writers)).await?
     };
     let due = catalog::log_end(&mut database.session).await?;
     position.tables.entry(oid).and_modify(|known| {
@@ -201,12 +270,14 @@ pub(super) async fn admit(database: &mut Database, position: &mut Position, id: 
 }
 
 /// Once the stream has passed the count, a table keeps either its changes or its copy. Only a user can allow both.
-pub(super) fn settle(position: &mut Position) -> Result<()> {
+///
+/// The position must be the committed one, because the error names its LSN.
+pub(super) fn settle(database: &Database, position: &mut Position) -> Result<()> {
     for (oid, table) in position.tables.iter_mut().filter(|(_, table)| table.awaits_copy() && table.is_due(position.lsn)) {
         let Some(arrival) = &mut table.arrival else { continue };
         match (std::mem::take(&mut arrival.proof), arrival.first) {
             (Proof::Given, _) => table.copy = None,
-            (Proof::Pending(Count { rows: 0, .. }), _) => {
+            (Proof::Pending(count), _) if count.is_balanced() => {
                 table.copy = None;
                 if ![0, *oid].contains(&table.file) {
                     table.doubts.insert(Doubt::Rewritten);
@@ -216,9 +287,12 @@ pub(super) fn settle(position: &mut Position) -> Result<()> {
             (Proof::Pending(_) | Proof::Missing, first) if first < position.accepted => {}
             (Proof::Pending(_) | Proof::Missing, Some(_)) => {
                 return Err(Error::Fatal(format!(
-                    "the new table {}.{} may have other rows than its changes show, and a copy would repeat changed rows. \
-                     To copy it all the same, {ACCEPT}. Or take it out of table.include.list",
-                    table.schema, table.name
+                    "the new table {}.{} has changes that don't account for its rows: it may have been written while it was unpublished, \
+                     detached or unlogged. A copy would repeat changed rows. To avoid this, create and publish a table in one \
+                     transaction, and fill it in the next. Now take it out of table.include.list, or copy it all the same: {}",
+                    table.schema,
+                    table.name,
+                    database.accept_commands(position.lsn)
                 )));
             }
         }

@@ -168,8 +168,27 @@ fn selection(options: &Options, survey: &Survey, findings: &mut Findings) {
             .problem(TABLES, "No table is chosen. Create the tables first, and name each with its schema, as in public.orders.");
     }
     for place in options.idle_patterns(&survey.names) {
-        findings.warn(TABLES, format!("Entry {place} of {TABLES} matches no table yet."));
+        findings.warn(TABLES, idle_warning(place));
     }
+}
+
+const IDLE: &str = "matches no table yet.";
+
+fn idle_warning(place: usize) -> String {
+    format!("Entry {place} of {TABLES} {IDLE}")
+}
+
+/// Takes back the warnings of entries that have got a table.
+pub(super) fn withdraw_warnings(database: &Database, survey: &Survey) {
+    let mut has_any = false;
+    database.io.status(|status| has_any = status.warnings.iter().any(|warning| warning.ends_with(IDLE)));
+    if !has_any {
+        return;
+    }
+    let idle = database.options.idle_patterns(&survey.names);
+    let places = database.options.idle_patterns(&[]).into_iter().filter(|place| !idle.contains(place));
+    let outdated = Vec::from_iter(places.map(idle_warning));
+    database.io.status(|status| status.warnings.retain(|warning| !outdated.contains(warning)));
 }
 
 /// Whether the source can begin with this table. Gives the columns of its key.

@@ -46,7 +46,7 @@ pub const POSTGRES_SOURCE: Class = Class {
 /// The longest time of one read.
 const READ_TIME: Duration = Duration::from_millis(500);
 const COPY_MISSES_DELETES: &str = "A new copy can't know which rows were deleted meanwhile, so these stay in topics and targets";
-const ACCEPT: &str = r#"stop the connector and set its offset to only its present LSN, as in {"lsn": "0/16B3748"}"#;
+const ACCEPT: &str = "stop the connector, and use `ottla connect offsets` to remove all fields but lsn from its offset";
 
 struct PostgresConnector(Rc<Options>);
 
@@ -120,6 +120,16 @@ impl Database {
     /// The same if the stream itself can go on.
     fn table_gap(&self, cause: &str) -> Error {
         Error::Fatal(format!("{}. To accept the gap, {ACCEPT}", self.gap(cause)))
+    }
+
+    /// A line for a shell that accepts the database as it is. An LSN beyond the committed one would skip changes.
+    fn accept_commands(&self, committed: lsn::Lsn) -> String {
+        let quote = |text: &str| format!("'{}'", text.replace('\'', r"'\''"));
+        let offsets = json!({ "offsets": [{ "partition": { "server": self.options.prefix }, "offset": { "lsn": committed } }] });
+        let (name, offsets) = (quote(&self.io.names().connector), quote(&offsets.to_string()));
+        format!(
+            "`ottla connect stop {name} && echo {offsets} | ottla connect offsets {name} --set - && ottla connect resume {name}`"
+        )
     }
 
     fn show_activity(&self, activity: Option<String>) {

@@ -137,9 +137,9 @@ async fn compare(
     }
     for (oid, before) in old.iter().filter(|(oid, _)| !new.contains_key(oid)) {
         verdicts.push(match left(database, *oid).await? {
-            Verdict::Unsure if before.has_rows => {
-                Verdict::Gap(format!("a partition of {root} with rows was dropped or detached"))
-            }
+            Verdict::Unsure if before.has_rows && !database.options.skips("t") => Verdict::Gap(format!(
+                "a partition of {root} with rows was dropped or detached, which is only allowed with t in skipped.operations"
+            )),
             verdict @ (Verdict::Harmless | Verdict::Unsure | Verdict::Gap(_)) => verdict,
         });
     }

@@ -108,6 +108,7 @@ pub(super) async fn reconcile(database: &mut Database, position: &mut Position, 
     let roots = Vec::from_iter(survey.tables.iter().filter(|table| table.is_partitioned).map(|table| table.id.oid));
     partitions::verify(database, &roots, position).await?;
     position.tables.values().for_each(|known| show_doubts(database, known));
+    check::withdraw_warnings(database, &survey);
     position.selection = selection;
     Ok(())
 }

@@ -52,7 +52,7 @@ impl Task {
             }
             *checked = database.io.now();
         }
-        arrivals::settle(position)?;
+        arrivals::settle(database, position)?;
         let must_copy = position.next_copy().is_some();
         if let Phase::Between = phase {
             *phase = if must_copy {
