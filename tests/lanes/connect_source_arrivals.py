@@ -177,12 +177,13 @@ def migrations(case: Case) -> None:
     case.run(TREE + f"CREATE PUBLICATION {case.name} FOR TABLE t", settings)
     case.wait_status("warnings", "matches no table yet")
     with case.frozen_worker():
-        case.sql(f"""CREATE TABLE t2 (LIKE t INCLUDING ALL); ALTER PUBLICATION {case.name} ADD TABLE t2; INSERT INTO t2 VALUES (1), (2);
-            UPDATE t2 SET n = 1 WHERE id = 1; DELETE FROM t2 WHERE id = 2;
+        case.sql(f"""CREATE TABLE t2 (LIKE t INCLUDING ALL, b bool DEFAULT true, c char(3) DEFAULT 'é', at timestamptz DEFAULT now(),
+                e text DEFAULT '', g int GENERATED ALWAYS AS (id) STORED);
+            ALTER PUBLICATION {case.name} ADD TABLE t2; INSERT INTO t2 VALUES (1); BEGIN; SAVEPOINT s; INSERT INTO t2 VALUES (2); COMMIT;
             CREATE TABLE t3 (LIKE t); ALTER TABLE t ATTACH PARTITION t3 FOR VALUES IN (3); INSERT INTO t VALUES (3);
             CREATE TABLE sub (LIKE t) PARTITION BY LIST (id); ALTER TABLE t ATTACH PARTITION sub DEFAULT;
             CREATE TABLE t4 PARTITION OF sub DEFAULT; INSERT INTO t VALUES (4)""")
-    for table, changes in {"t2": "c1 c2 u1 d2 -2", "t3": "c3", "t4": "c4"}.items():
+    for table, changes in {"t2": "c1 c2", "t3": "c3", "t4": "c4"}.items():
         case.expect_changes(changes, table)
     wait_for("the warning's end", lambda: "no table yet" not in str(case.task()))
 
@@ -202,6 +203,17 @@ def early_mover(case: Case, afterwards: str = "") -> None:
 
 def early_mover_overwritten(case: Case) -> None:
     early_mover(case, "UPDATE t SET n = 2")
+
+
+def leaving_writer(case: Case) -> None:
+    """One transaction has a published and an unpublished change, and an older one brings the table back."""
+    case.run(TREE + f"CREATE PUBLICATION {case.name} FOR TABLE t")
+    case.stop()
+    case.sql("CREATE TABLE t2 PARTITION OF t DEFAULT")
+    with case.transaction("CREATE TABLE early ()", "ALTER TABLE t ATTACH PARTITION t2 DEFAULT"):
+        case.sql("BEGIN; INSERT INTO t VALUES (2); ALTER TABLE t DETACH PARTITION t2; UPDATE t2 SET n = 7; COMMIT")
+    case.resume()
+    case.wait_status("trace", "public.t2", "would repeat")
 
 
 def loaded_after_truncate(case: Case) -> None:
@@ -244,4 +256,4 @@ def retention(case: Case) -> None:
 CHECKS = [new_among_all_tables, new_in_schema, new_under_parent, new_root, chosen_partition, new_with_rows, renamed_into_the_list,
           published_by_owner, passing_partition, passing_the_copy, returning_to_root, returning_to_parent, new_and_back,
           new_and_back_at_once, new_and_back_with_parent, new_and_filled_at_once, passing_under_a_warning, migrations, early_mover,
-          early_mover_overwritten, loaded_after_truncate, only_inserts, retention]
+          early_mover_overwritten, leaving_writer, loaded_after_truncate, only_inserts, retention]

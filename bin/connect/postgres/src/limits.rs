@@ -22,7 +22,5 @@ pub const STREAM_PATIENCE: Duration = Duration::from_secs(120);
 pub const COPY_PATIENCE: Duration = Duration::from_secs(600);
 /// The time for counting the rows of a new table. The stream waits meanwhile.
 pub const COUNT_PATIENCE: Duration = Duration::from_secs(30);
-/// Transactions whose rows in new tables wait to be compared with the stream. The position lists them.
-pub const COUNTED_WRITERS_MAX: usize = 10_000;
 /// Tables that one stream remembers, also those that are not chosen. Beyond that, the stream begins anew after its transaction.
 pub const RELATIONS_MAX: usize = 100_000;

@@ -8,13 +8,12 @@ use super::lsn::Lsn;
 use super::pgoutput::Change;
 use super::position::{Bookmark, Doubt, Position, Progress};
 use super::tables::{Survey, VANISHED};
-use super::{Database, check, partitions};
-use crate::limits::{COUNT_PATIENCE, COUNTED_WRITERS_MAX};
+use super::{Database, check, digest, partitions};
+use crate::limits::COUNT_PATIENCE;
 use crate::quote_literal;
 use crate::session::malformed;
 use ottla_connect_runtime::{Error, Findings, Result};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 
 const TIMED_OUT: &str = "57014";
 
@@ -47,22 +46,14 @@ pub(super) struct Count {
     open: Vec<u32>,
     /// A change of a transaction before this one may have been followed by an unpublished update, which no count shows.
     trusted_from: Option<u32>,
-    /// Of a table that has moved: the unexplained rows by the transaction that has written them. `trusted_from` is not enough,
+    /// Of a table that has moved: the digest of the rows that no insert has explained yet. `trusted_from` is not enough,
     /// because a transaction can get its id long before it moves the table.
-    writers: Option<BTreeMap<u32, u64>>,
-    /// Whether the stream has described the table again, as it does after a return. A change can then hide an unpublished one.
-    may_have_returned: bool,
+    digest: Option<u64>,
 }
 
 impl Count {
-    fn explain(&mut self, xid: u32) {
-        if let Some(rows) = self.writers.as_mut().and_then(|writers| writers.get_mut(&xid)) {
-            *rows = rows.saturating_sub(1);
-        }
-    }
-
     fn is_balanced(&self) -> bool {
-        (self.rows == 0 || self.rows < 0 && self.allows_surplus) && self.writers.iter().flatten().all(|(_, rows)| *rows == 0)
+        (self.rows == 0 || self.rows < 0 && self.allows_surplus) && self.digest.is_none_or(|sum| sum == 0)
     }
 }
 
@@ -80,25 +71,15 @@ impl Arrival {
             Change::Truncate if !is_counted => self.proof = Proof::Given,
             _ if !is_counted => {}
             _ if count.trusted_from.is_some_and(|first| precedes(xid, first)) => self.proof = Proof::Missing,
-            Change::Insert(_) => {
+            Change::Insert(row) => {
                 count.rows = count.rows.saturating_sub(1);
-                count.explain(xid);
+                count.digest = count.digest.map(|sum| digest::without(sum, row));
             }
-            _ if count.may_have_returned => self.proof = Proof::Missing,
-            Change::Update(..) => count.explain(xid),
+            _ if count.digest.is_some() => self.proof = Proof::Missing,
+            Change::Update(..) => {}
             Change::Delete(_) => count.rows = count.rows.saturating_add(1),
             Change::Truncate => count.rows = count.total,
         }
-    }
-
-    pub fn note_description(&mut self) {
-        if let Proof::Pending(count) = &mut self.proof {
-            count.may_have_returned = self.first.is_some() && count.writers.is_some();
-        }
-    }
-
-    fn writers(&self) -> usize {
-        if let Proof::Pending(Count { writers: Some(writers), .. }) = &self.proof { writers.len() } else { 0 }
     }
 }
 
@@ -158,13 +139,13 @@ async fn birth(database: &mut Database, table: &TableId) -> Result<Birth> {
     })
 }
 
-/// The position has `room` for so many more writers.
-async fn count(database: &mut Database, survey: &Survey, table: &Table, birth: &Birth, room: usize) -> Result<Proof> {
+async fn count(database: &mut Database, survey: &Survey, table: &Table, birth: &Birth) -> Result<Proof> {
     let mut findings = Findings::default();
     check::readable(&database.options, table, &mut findings);
     check::conclude(&database.io, &findings).map_err(Error::Outage)?;
-    let filter = catalog::published(database, &table.id).await?.and_then(|published| published.row_filter);
-    // A grant of single columns does not cover `cmin` and `xmin`.
+    let published = catalog::published(database, &table.id).await?;
+    let (columns, filter) = published.map(|published| (published.columns, published.row_filter)).unwrap_or_default();
+    // A grant of single columns does not cover `cmin`, or the whole row.
     let rights = format!("/* rights */ SELECT has_table_privilege({}::oid, 'SELECT')", table.id.oid);
     let may_look = (birth.last_move != 0 || birth.moved_by.is_some()) && database.session.row(&rights).await?.flag(0);
     let has_earlier_rows = match birth.last_move {
@@ -173,17 +154,17 @@ async fn count(database: &mut Database, survey: &Survey, table: &Table, birth: &
         _ => "true".to_owned(),
     };
     let rows = format!("{} WHERE ({})", table.own_rows(), filter.as_deref().unwrap_or("true"));
-    let writers = if may_look && birth.moved_by.is_some() {
-        format!(
-            "SELECT CASE WHEN count(*) <= {room} THEN coalesce(json_object_agg(id, n), '{{}}') ELSE 'null' END
-            FROM (SELECT xmin::text, count(*) FROM {rows} GROUP BY 1 LIMIT {room} + 1) writers (id, n)"
-        )
+    let sum = if may_look && birth.moved_by.is_some() {
+        let generated =
+            format!("/* generated */ SELECT attname FROM pg_attribute WHERE attrelid = {} AND attgenerated <> ''", table.id.oid);
+        let generated = database.session.query(&generated).await?;
+        digest::aggregate(columns.iter().filter(|name| generated.iter().all(|row| row.text(0) != name.as_str())))
     } else {
         "'null'".to_owned()
     };
     let sql = format!(
         "/* count */ SET LOCAL statement_timeout = {}; SELECT count(*), pg_snapshot_xmax(pg_current_snapshot())::xid,
-            to_json(ARRAY(SELECT pg_snapshot_xip(pg_current_snapshot())::xid::text::int8)), {has_earlier_rows}, ({writers}) FROM {rows}",
+            to_json(ARRAY(SELECT pg_snapshot_xip(pg_current_snapshot())::xid::text::int8)), {has_earlier_rows}, {sum} FROM {rows}",
         COUNT_PATIENCE.as_millis()
     );
     let answers = match database.session.try_query(&sql).await? {
@@ -193,14 +174,14 @@ async fn count(database: &mut Database, survey: &Survey, table: &Table, birth: &
     };
     let row = answers.last().and_then(|answer| answer.rows.first()).ok_or_else(|| malformed("no count"))?;
     let omits = |operation| survey.publication.as_ref().is_some_and(|publication| publication.omitted.contains(&operation));
-    let writers: Option<BTreeMap<u32, u64>> = serde_json::from_str(row.text(4)).map_err(malformed)?;
+    let digest: Option<u64> = serde_json::from_str(row.text(4)).map_err(malformed)?;
     let after_birth = (row.flag(3) && !birth.is_native).then_some(birth.xid.wrapping_add(1));
     let trusted_from = match birth.moved_by {
-        Some(_) if writers.is_none() => Some(row.parse(1)?),
+        Some(_) if digest.is_none() => Some(row.parse(1)?),
         Some(xid) => after_birth.filter(|first| precedes(xid, *first)).or(Some(xid.wrapping_add(1))),
         None => after_birth,
     };
-    let needs_deletes = !(birth.is_native || writers.is_some() && omits("u"));
+    let needs_deletes = !(birth.is_native || digest.is_some() && omits("u"));
     Ok(match row.parse(0)? {
         0 if omits("d") || omits("t") && table.file != table.id.oid => Proof::Given,
         _ if omits("d") && needs_deletes => Proof::Missing,
@@ -211,8 +192,7 @@ async fn count(database: &mut Database, survey: &Survey, table: &Table, birth: &
             next: row.parse(1)?,
             open: serde_json::from_str(row.text(2)).map_err(malformed)?,
             trusted_from,
-            writers,
-            may_have_returned: false,
+            digest,
         }),
     })
 }
@@ -236,8 +216,7 @@ pub(super) async fn examine(database: &mut Database, survey: &Survey, position: 
     let proof = if birth.is_always_published && !is_missed && !has_new_settings {
         Proof::Given
     } else {
-        let writers = position.tables.values().flat_map(|known| &known.arrival).map(Arrival::writers).sum();
-        count(database, survey, table, &birth, COUNTED_WRITERS_MAX.saturating_sub(writers)).await?
+        count(database, survey, table, &birth).await?
     };
     let due = catalog::log_end(&mut database.session).await?;
     position.tables.entry(oid).and_modify(|known| {

@@ -16,6 +16,7 @@ mod arrivals;
 mod catalog;
 mod check;
 mod copy;
+mod digest;
 mod events;
 mod layout;
 mod lsn;

@@ -3,7 +3,7 @@
 //! PostgreSQL can only begin at a whole transaction, and the LSNs of changes neither rise nor differ. So the stream counts the
 //! changes of a transaction, and passes over as many as are done.
 
-use super::arrivals::{Arrival, Proof};
+use super::arrivals::Proof;
 use super::events::{Events, Origin};
 use super::layout::Layout;
 use super::lsn::Lsn;
@@ -236,7 +236,6 @@ impl Stream {
                 catalog::wait_for_commit(database, self.open()?.xid).await?;
                 arrivals::admit(database, position, id).await?;
             }
-            position.tables.get_mut(&id.oid).into_iter().flat_map(|known| &mut known.arrival).for_each(Arrival::note_description);
             let mut key = position.tables.get(&id.oid).map(|known| known.key.clone()).unwrap_or_default();
             let made = layout.insert(Layout::of_stream(database, &relation, &definition, &mut key).await?);
             follow_key(database, position, &relation, key, commit)?;

@@ -3,7 +3,7 @@
 use crate::script::{Script, answer, message, row, run, welcome};
 use ottla_connect_data::{Config, Report, Settings};
 use ottla_connect_postgres::POSTGRES_SOURCE;
-use ottla_connect_postgres::limits::{COUNT_PATIENCE, COUNTED_WRITERS_MAX, TABLE_PARTITIONS_MAX, TABLES_MAX};
+use ottla_connect_postgres::limits::{COUNT_PATIENCE, TABLE_PARTITIONS_MAX, TABLES_MAX};
 use ottla_connect_runtime::{Build, Error, SourceConnector};
 use serde_json::{Value as Json, json};
 
@@ -120,10 +120,9 @@ fn a_count_that_takes_too_long_spares_no_copy() {
     let layout = ["id|23|-1|t|t|f|NULL|f", "id|integer|pg_catalog|16401|f", published, "23|int4|b|0|,|0|-1|NULL"].map(one);
     let arrival = ["0/300", table, "f|t|8|7|0|f", published, "t"].map(one);
     let timeout = [message(b'E', b"SERROR\0VERROR\0C57014\0Mtoo long\0\0"), message(b'Z', b"I")].concat();
-    let script = Script::new([&login[..], &survey, &layout, &arrival, &[timeout, one("0/300")]].concat());
+    let script = Script::new([&login[..], &survey, &layout, &arrival, &[answer(&[]), timeout, one("0/300")]].concat());
     let position = run(read(&[]).0.open(&script.io(), Some(position))).unwrap().position();
     assert_eq!(script.times_written(&format!("statement_timeout = {};", COUNT_PATIENCE.as_millis())), 1);
-    assert_eq!(script.times_written(&format!("count(*) <= {COUNTED_WRITERS_MAX} ")), 1);
     assert_eq!(position["tables"]["16400"]["arrival"]["proof"], "missing");
     assert_eq!(position["tables"]["16400"]["copy"]["due"], "0/300");
 }
