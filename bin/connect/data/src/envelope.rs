@@ -12,7 +12,7 @@ pub const PLACEHOLDER: &str = "__debezium_unavailable_value";
 /// The name of a header begins so, and ends with its record's placeholder. Unlike a value, a name needs no converter.
 const LABEL: &str = "__ottla.placeholder:";
 
-/// What a record tells about the placeholders in it.
+/// A record says with this whether it has placeholders.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Omissions {
     /// Each value is data.

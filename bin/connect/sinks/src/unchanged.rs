@@ -33,7 +33,7 @@ impl Unchanged {
         Unchanged { forms: Some(Rc::new(forms)), is_doubtful: false }
     }
 
-    /// What a record tells outweighs the settings.
+    /// The header of a record overrides the settings.
     pub fn of(&self, record: &SinkRecord) -> Unchanged {
         match &record.omissions {
             Omissions::None => Unchanged::default(),

@@ -83,7 +83,7 @@ pub struct Destination {
     pub effect: Effect,
 }
 
-/// What a sink does to rows that exist.
+/// The effect of a sink on existing rows.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 pub enum Effect {
     /// Nothing.
@@ -112,7 +112,7 @@ pub enum Keeping {
 pub struct SinkRecord {
     /// A transform may have changed its topic.
     pub record: Record,
-    /// What it has told about its placeholders before the transforms.
+    /// The record said this about its placeholders before the transforms.
     pub omissions: Omissions,
     /// Where it was read. A dead letter has the place of its original.
     pub at: TopicPartition,
